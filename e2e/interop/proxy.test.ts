@@ -200,12 +200,17 @@ before(async () => {
 after(() => Promise.all([proxies, ...masters].map((servers) => servers.kill())))
 
 testProgram('Go, through proxies in front of one master', startGo, goScenarios)
+test('the proxies have refused no request from Go', () => proxies.assertNothingRefused())
 
 describe('through proxies in front of two masters', () => {
   before(async () => {
     const { namesrvAddr } = masters[0]!
     const brokerConf = { ...BROKER_CONF, brokerName: 'interop-b' }
     masters.push(await startApogee({ dir: join(dir, 'b'), brokerConf, namesrvAddr }))
+    // A running proxy withholds member lists for a moment after it finds a new master, which counts as a refusal.
+    await waitForRoute(namesrvAddr, brokerConf.brokerName)
+    await proxies.kill()
+    proxies = await Proxies.start({ dir, namesrvAddr })
   })
 
   describe('clients that name the broker', { concurrency: true }, () => {
