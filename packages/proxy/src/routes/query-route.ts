@@ -2,7 +2,6 @@ import { isReadable } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
 import type { Names } from '../calls/names.ts'
 import { CallError, OK } from '../calls/status.ts'
-import type { ClientTable } from '../clients/client-table.ts'
 import type { GrpcCall } from '../grpc-call.ts'
 import {
   AddressScheme,
@@ -20,7 +19,7 @@ import { acceptedTypes, permissionOf, queuePermissions } from './topic-route.ts'
 import type { Topics } from './topics.ts'
 
 interface RouteDeps {
-  readonly clients: ClientTable
+  readonly clients: { isStarting(id: string): boolean }
   readonly names: Names
   readonly topics: Topics
   readonly groups: Groups
