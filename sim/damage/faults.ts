@@ -52,6 +52,8 @@ export class Saboteur {
   /** Returns false if the member has no file that this fault may damage. */
   damage(member: Member, { kind, seed }: Fault): boolean {
     const prng = new Prng(seed)
+    const aimsAtFileEnd = kind === 'sector' && seed % 4 === 0
+    if (aimsAtFileEnd && this.damageFileEnd(member, prng)) return true
     for (let draws = 0; draws < DRAWS_MAX; draws++) {
       const path = drawPath(prng, member.files.list())
       const old = pick(prng, this.earlier.get(member)!).get(path)
@@ -74,6 +76,21 @@ export class Saboteur {
       bytes[from]! ^= mask
       this.apply(member, 'bit', { path, bytes, from, to: from + 1 })
     }
+  }
+
+  /** Overwrites bytes around the newest end-of-file marker. Replicas compare them, but a uniform draw rarely hits them. */
+  private damageFileEnd(member: Member, prng: Prng): boolean {
+    const last = this.records.findLast(({ path }) => path !== this.records.at(-1)?.path)
+    if (last === undefined || !member.files.list().includes(last.path)) return false
+    const { path } = last
+    const bytes = member.files.read(path)
+    const from = last.position + last.bytes.length + pick(prng, [-16, 0, 4, 8])
+    const to = Math.min(from + SECTOR_BYTES, bytes.length)
+    const change = { path, bytes, from, to }
+    if (from >= to || !this.reserve(member, change)) return false
+    bytes.fill(prng.chance(0.5) ? 0 : prng.below(256), from, to)
+    this.apply(member, 'sector', change)
+    return true
   }
 
   private apply(

@@ -272,10 +272,12 @@ export class MessageStore {
   /**
    * Returns a record's stored bytes from the disk, not from cached blocks, and verifies it in full. For comparing
    * copies of the log: another copy has a record of `size` bytes here that differs from ours. If a record begins at
-   * `physicalOffset` but cannot be read, it is reported as damaged, and repaired from a copy.
+   * `physicalOffset` but cannot be read, it is reported as damaged, and repaired from a copy. If the padding of a file
+   * begins there, the result is its end-of-file marker.
    */
   async readRecordAnew(physicalOffset: number, size: number): Promise<Buffer | null> {
-    const { queues, readDeps, reader, replication, skippedRanges, tailDispatcher } = this.openParts
+    const { boundaryRepair, queues, readDeps, reader, replication, skippedRanges, tailDispatcher } =
+      this.openParts
     await skippedRanges.repairAt(physicalOffset)
     reader.forgetRange(physicalOffset, RECORD_BYTES_MAX)
     const isDispatched = physicalOffset < tailDispatcher.dispatched
@@ -285,7 +287,9 @@ export class MessageStore {
     const record = await storedRecordAt(source, physicalOffset, 0)
     if (record !== null) return record
     const isBoundary = (await replication.boundaryAtOrBelow(physicalOffset)) === physicalOffset
-    return isBoundary ? await storedRecordAt(source, physicalOffset, size) : null
+    if (!isBoundary) return null
+    const marker = await boundaryRepair.run(physicalOffset)
+    return marker ?? (await storedRecordAt(source, physicalOffset, size))
   }
 
   /**

@@ -81,6 +81,7 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   log_file_truncated: `Find out what truncated the file or replaced it with an older version. ${NEEDS_COPY}`,
   log_files_missing:
     'If the files still exist elsewhere, for example under another `storePathCommitLog`, stop the broker immediately and copy them back. A broker with replicas recovers the messages from them. To free disk space, lower `fileReservedTime` instead of deleting files.',
+  log_padding_cleared: REPAIRED,
   log_range_lost: NEEDS_COPY,
   log_start_moved:
     'Expected if you deleted the oldest files. Otherwise, see `log_files_missing`. Consumers that had not read these messages skip them.',

@@ -7,6 +7,7 @@ import {
   ListWaitingResponseHeader,
   QueryMessageRequestHeader,
   QueryMessageResponseHeader,
+  RECORD_BLANK_MIN_SIZE,
   RequestCode,
   ResponseCode,
   ViewMessageRequestHeader,
@@ -114,6 +115,8 @@ async function viewMessage(
   if (record === null) {
     return refuse(ResponseCode.SYSTEM_ERROR, `can not find message by the offset, ${offset}`)
   }
+  // Only a comparison gets an end-of-file marker.
+  if (record.length === RECORD_BLANK_MIN_SIZE) return success(record)
   const refusal = refusalOfStored(store, caller, readMessage(record), Action.Get)
   if (refusal !== null) return refusal
   const waiting = asWaiting === true ? await waitingOf(deps, record) : null

@@ -301,6 +301,8 @@ export class HaSlave {
     if (conflicts === undefined) return core.verdictSent(kind, this.nowMs)
     const part = await conflicts.describe(kind, from)
     if (part === null) {
+      // The search for the boundary may have stopped at the damage.
+      this.boundary = null
       const message = `the record at ${from} was damaged, and the logs are compared again`
       return this.ifCurrent(session, () =>
         core.fail({ code: 'HA_READ_FAILED', message }, this.nowMs),

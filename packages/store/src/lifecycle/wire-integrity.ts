@@ -1,6 +1,7 @@
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { ConfigFile } from '../config-file/config-file.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
+import { BoundaryRepair } from '../integrity/boundary-repair.ts'
 import { LogScrub } from '../integrity/log-scrub.ts'
 import { nameLostMessages } from '../integrity/lost-messages.ts'
 import { QueueRepairs } from '../integrity/queue-repairs.ts'
@@ -8,6 +9,7 @@ import { scrubQueues } from '../integrity/queue-scrub.ts'
 import { Scrub } from '../integrity/scrub.ts'
 import { UnitAudit } from '../integrity/unit-audit.ts'
 import type { ReadDeps } from '../read/get-message.ts'
+import type { LogReader } from '../read/log-reader.ts'
 import { LogScan } from '../read/log-scan.ts'
 import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoredParts } from './store-parts.ts'
@@ -16,6 +18,7 @@ interface LogParts {
   dispatcher: RecordDispatcher
   log: CommitLog
   readDeps: ReadDeps
+  reader: LogReader
   skippedRanges: SkippedRanges
 }
 
@@ -23,7 +26,7 @@ interface LogParts {
 export function wireIntegrity(
   stored: StoredParts,
   parts: LogParts,
-): { scrub: Scrub; queueRepairs: QueueRepairs } {
+): { scrub: Scrub; queueRepairs: QueueRepairs; boundaryRepair: BoundaryRepair } {
   const { checked, damage, deps, files, options, queues } = stored
   const { clock, log } = deps
   const { readDeps, skippedRanges } = parts
@@ -53,7 +56,16 @@ export function wireIntegrity(
   const scrub = new Scrub({ options, clock, log, scrubbed, file })
   scrub.addCheck(() => scrubSumsFile(stored))
   scrub.addCheck((pace) => scrubQueues(queues, pace))
-  return { scrub, queueRepairs }
+  const boundaryRepair = new BoundaryRepair({
+    files,
+    reader: parts.reader,
+    log,
+    newScan,
+    end,
+    repairLog,
+    isStopped: () => skippedRanges.isStopped,
+  })
+  return { scrub, queueRepairs, boundaryRepair }
 }
 
 async function scrubSumsFile({ damage, deps, sumsFile }: StoredParts): Promise<void> {

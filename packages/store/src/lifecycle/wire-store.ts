@@ -9,6 +9,7 @@ import { DispatchLoop } from '../dispatch/dispatch-loop.ts'
 import { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { TailDispatcher } from '../dispatch/tail-dispatcher.ts'
+import type { BoundaryRepair } from '../integrity/boundary-repair.ts'
 import type { IndexCheck } from '../integrity/index-check.ts'
 import type { LogFileCheck } from '../integrity/log-file-check.ts'
 import type { QueueRepairs } from '../integrity/queue-repairs.ts'
@@ -53,6 +54,7 @@ export interface OpenStore extends StoredParts {
   readonly indexCheck: IndexCheck
   readonly scrub: Scrub
   readonly queueRepairs: QueueRepairs
+  readonly boundaryRepair: BoundaryRepair
   readonly checkpointing: Checkpointing
   readonly maintenance: Maintenance
   readonly replication: StoreReplication
@@ -111,7 +113,7 @@ export function wireStore(
   const parts = { tail, log, damaged, holes, skippedRanges, tailDispatcher, maintenance }
   const replication = wireReplication(stored, parts, listeners)
   const others = { report, reader, readDeps, catchUp, dispatchLoop, checkpointing }
-  const integrity = wireIntegrity(stored, { dispatcher, log, readDeps, skippedRanges })
+  const integrity = wireIntegrity(stored, { dispatcher, log, readDeps, reader, skippedRanges })
   const checks = wireFileChecks(stored, { ...parts, ...others, ...integrity })
   return { ...stored, ...parts, ...others, ...checks, probe, replication, ...integrity }
 }

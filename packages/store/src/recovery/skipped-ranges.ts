@@ -38,11 +38,11 @@ export class SkippedRanges {
   afterLost: (damage: LogDamage) => void = () => {}
   /** Bytes of the log that were repaired since the start. */
   repairedBytes = 0
+  isStopped = false
   private readonly deps: SkippedRangesDeps
   private readonly ranges: DamagedRanges
   private timer: Timer | null = null
   private retryMs = RETRY_MIN_MS
-  private isStopped = false
   /** Counts truncations of the log. An attempt that began before one must not write any more. */
   private truncations = 0
   private isRepairing = false
