@@ -138,7 +138,9 @@ export function replicationServices(
 }
 
 function recordCopies(base: BaseServices, { clock }: Env, raft: RaftMember | null): RecordCopies {
-  return new RecordCopies(base.config, { ...base, clock, replicas: replicasOf(base), raft })
+  const peers = raft === null ? base.peers.forCopies() : base.peers
+  const replicas = peers.to(() => anyReplica(base))
+  return new RecordCopies(base.config, { ...base, clock, replicas, raft })
 }
 
 /** Returns a client whose requests reach only the replicas of this broker. */

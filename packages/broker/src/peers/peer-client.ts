@@ -24,6 +24,8 @@ export interface PeerClientDeps {
   client: Pick<RemotingClient, 'connection' | 'invoke'>
   clock: Clock
   log: Logger
+  /** See FOR_COPIES_FIELD. */
+  isForCopies?: boolean
 }
 
 /**
@@ -42,6 +44,11 @@ export class PeerClient {
   constructor(deps: PeerClientDeps) {
     this.deps = deps
     this.log = new LimitedLog(deps.log, () => deps.clock.monotonicMs())
+  }
+
+  /** Returns a client that also reaches a master during its tail recovery, which serves only copies of records. */
+  forCopies(): PeerClient {
+    return new PeerClient({ ...this.deps, isForCopies: true })
   }
 
   /** Returns a client whose requests reach only this addressee. It rejects as `invoke` does. */
@@ -117,7 +124,7 @@ export class PeerClient {
   private identify(connection: Connection, timeoutMs: number): Promise<PeerIdentity> {
     let answer = this.asking.get(connection)
     if (answer === undefined) {
-      answer = askIdentity(this.deps.client, connection.name, timeoutMs)
+      answer = askIdentity(this.deps.client, connection.name, timeoutMs, this.deps.isForCopies)
         .then((peer) => {
           this.known.set(connection, peer)
           return peer

@@ -8,6 +8,9 @@ import {
 } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 
+/** Marks a request of a replica that only fetches copies of records. A master answers it during tail recovery, too. */
+export const FOR_COPIES_FIELD = 'forCopies'
+
 /** The answer of a broker to the question who it is. Facts that its configuration lacks are null. */
 export interface PeerIdentity {
   readonly clusterName: string | null
@@ -26,8 +29,10 @@ export async function askIdentity(
   client: Pick<RemotingClient, 'invoke'>,
   address: string,
   timeoutMs: number,
+  isForCopies = false,
 ): Promise<PeerIdentity> {
-  const request = { code: RequestCode.GET_BROKER_CONFIG }
+  const marks = new Map(isForCopies ? [[FOR_COPIES_FIELD, 'true']] : [])
+  const request = { code: RequestCode.GET_BROKER_CONFIG, fields: marks }
   const { body, code, fields, remark } = await client.invoke(address, request, timeoutMs)
   const config = code === ResponseCode.SUCCESS ? parsePropertiesText(body) : null
   if (config === null || isMalformed(config)) {

@@ -35,3 +35,26 @@ for (const [what, place] of Object.entries(PLACES)) {
     await pair.stop()
   })
 }
+
+test("tail recovery succeeds although the slave's copy of the master's last record is overwritten", async () => {
+  const pair = await new ReplicaPair(
+    SEED,
+    { brokerRole: 'SYNC_MASTER' },
+    { scrubBytesPerSecond: 0 },
+  ).start()
+  const { cluster, master, slave } = pair
+  await pair.send('first')
+  const lastAt = master.services.store.maxPhysicalOffset
+  await pair.send('last')
+  await cluster.pass(20_000)
+  await pair.send('acknowledged')
+  master.simHost.cutPower({ keep: 0, damage: 0 })
+  await slave.stop()
+  const file = slave.simHost.disk.open('/store/commitlog/00000000000000000000')
+  file.writeNow(Buffer.alloc(40, 7), lastAt)
+  file.close()
+  await slave.start()
+  await pair.masterReturns()
+  deepEqual(textsOf(await pair.pull(master, 0)), ['first', 'last', 'acknowledged'])
+  await pair.stop()
+})

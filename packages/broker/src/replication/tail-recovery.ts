@@ -1,25 +1,12 @@
 import { type Logger, readInt32 } from '@apogee/base'
 import { type Env, sleep } from '@apogee/env'
 import { type PeerTrust, TailFetcher, type TailSource } from '@apogee/ha'
+import { RECORD_MAGIC, RECORD_MAGIC_BLANK } from '@apogee/protocol'
 import {
-  encodeBody,
-  HA_VERSION,
-  KVTable,
-  RECORD_MAGIC,
-  RECORD_MAGIC_BLANK,
-  RequestCode,
-  ResponseCode,
-} from '@apogee/protocol'
-import {
-  CLUSTER_GET,
-  type Handler,
-  HandlerRegistry,
-  handler,
+  type HandlerRegistry,
   hostAndPort,
   parseAddress,
   type RemotingClient,
-  refuse,
-  success,
 } from '@apogee/remoting'
 import type { FetchRange } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -31,6 +18,7 @@ import type { DataVersionFields } from '../versions/data-version.ts'
 import { lostTailOptions, storeNoteOf } from './ha-options.ts'
 import { haPortFailure } from './ha-services.ts'
 import { hasExpiredAt } from './log-conflicts.ts'
+import { recoveryHandlers } from './recovery-handlers.ts'
 import type { PendingTailRecovery } from './replica-state.ts'
 import {
   BROKER_TIMEOUT_MS,
@@ -38,7 +26,6 @@ import {
   type Survey,
   surveyReplicas,
 } from './replica-survey.ts'
-import { APOGEE_HA_VERSION } from './replication-info.ts'
 import { MasterTables } from './slave/master-tables.ts'
 import { planTailRecovery, type TailRecoveryPlan } from './tail-recovery-plan.ts'
 import {
@@ -200,7 +187,7 @@ export class TailRecovery {
       { event: 'ha_tail_recovery_started', slaves, waitMs },
       'Slaves may have messages that this master lacks; the master waits for them and copies those messages before serving clients',
     )
-    const done = await answer(recoveryHandlers(this.config))
+    const done = await answer(recoveryHandlers({ ...this.deps, config: this.config }))
     await store.setReplica(true)
     const search = this.lostTail(plan)
     const unlisten = outer.onAnswer(() => {
@@ -393,22 +380,4 @@ async function repairRecords(
     await sleep(clock, POLL_MS)
   }
   if (!isRepairing) store.repairFrom(null)
-}
-
-/** Returns handlers that tell slaves which protocol the master speaks, and ask everybody else to try again later. */
-function recoveryHandlers({ values }: BrokerConfig): HandlerRegistry {
-  const table = new Map([
-    [APOGEE_HA_VERSION, String(HA_VERSION)],
-    ['brokerRole', values.brokerRole],
-    ['brokerId', String(values.brokerId)],
-  ])
-  const body = encodeBody(KVTable, { table })
-  const text = `broker ${values.brokerName} is recovering messages from its slaves: try again in a moment`
-  const answers = Object.values(RequestCode).map((code): Handler => {
-    const isRuntimeInfo = code === RequestCode.GET_BROKER_RUNTIME_INFO
-    const answer = isRuntimeInfo ? success(body) : refuse(ResponseCode.SERVICE_NOT_AVAILABLE, text)
-    const access = isRuntimeInfo ? CLUSTER_GET : 'anybody'
-    return handler({ code, lane: 'admin', access, header: {}, handle: () => answer })
-  })
-  return new HandlerRegistry().add(...answers)
 }

@@ -1,6 +1,14 @@
-import { readInt32 } from '@apogee/base'
 import type { DiskError } from '@apogee/env'
 import {
+  inspectRecord,
+  RECORD_BLANK,
+  RECORD_BLANK_MIN_SIZE,
+  RECORD_OK,
+  RECORD_SHORT,
+  RecordView,
+} from '@apogee/protocol'
+import {
+  headsIn,
   type LogReplication,
   REPLICA_GAP,
   REPLICA_OK,
@@ -10,6 +18,20 @@ import {
 
 /** A record is not larger than this. */
 const RECORD_MAX = 64 << 20
+
+/** The bytes of the other log at an offset. */
+export interface Fetched {
+  /** A record, the padding of a file, or damaged bytes up to the next record. Empty if their end was not found. */
+  readonly bytes: Buffer
+  readonly kind: 'record' | 'padding' | 'damage'
+}
+
+interface NextRecordHost {
+  /** The end of the other log. */
+  otherEnd: () => number
+  /** Called once. */
+  onFetched: (fetched: Fetched) => void
+}
 
 /**
  * Shows an HaSlave only the part of a log up to `end`, so that the HaSlave fetches the record that follows there from the
@@ -24,13 +46,13 @@ export class NextRecord implements LogReplication {
   readonly stored: number
   readonly replica: ReplicaWriter
   private readonly log: LogReplication
-  private readonly onRecord: (record: Buffer) => void
+  private readonly host: NextRecordHost
   private bytes: Buffer = Buffer.alloc(0)
+  private isDone = false
 
-  /** `onRecord` is called once, with the record; with an empty one when there is none. */
-  constructor(log: LogReplication, end: number, onRecord: (record: Buffer) => void) {
+  constructor(log: LogReplication, end: number, host: NextRecordHost) {
     this.log = log
-    this.onRecord = onRecord
+    this.host = host
     this.fileSize = log.fileSize
     this.minOffset = log.minOffset
     this.appended = this.written = this.flushed = this.stored = end
@@ -71,14 +93,32 @@ export class NextRecord implements LogReplication {
   retainFrom(): void {}
 
   private collect(bytes: Buffer): ReplicaStatus {
-    const before = this.bytes.length
     this.bytes = Buffer.concat([this.bytes, bytes])
-    const { length } = this.bytes
-    const size = length < 4 ? RECORD_MAX : readInt32(this.bytes, 0)
-    const isRecord = size > 0 && size <= RECORD_MAX
-    if (isRecord && length < size) return REPLICA_OK
-    const isFirst = before < 4 || before < size
-    if (isFirst) this.onRecord(isRecord ? this.bytes.subarray(0, size) : Buffer.alloc(0))
+    const fetched = this.isDone ? null : this.fetched()
+    if (fetched === null) return REPLICA_OK
+    this.isDone = true
+    this.host.onFetched(fetched)
     return REPLICA_OK
+  }
+
+  /** Returns null while more bytes are needed. */
+  private fetched(): Fetched | null {
+    const { appended: offset, fileSize } = this
+    const fileLeft = fileSize - (offset % fileSize)
+    const sizeMax = Math.min(fileLeft, RECORD_MAX, this.host.otherEnd() - offset)
+    const bytes = this.bytes.subarray(0, sizeMax)
+    if (bytes.length < Math.min(RECORD_BLANK_MIN_SIZE, sizeMax)) return null
+    const view = new RecordView()
+    const status = inspectRecord(bytes, 0, bytes.length, view)
+    if (status === RECORD_OK && view.physicalOffset === offset) {
+      return { kind: 'record', bytes: bytes.subarray(0, view.totalSize) }
+    }
+    const hasMore = bytes.length < sizeMax
+    if (status === RECORD_SHORT && hasMore && view.totalSize <= sizeMax) return null
+    const isPadding = status === RECORD_BLANK && view.totalSize === fileLeft
+    const next = isPadding ? undefined : headsIn(bytes, offset).find((head) => head > offset)
+    const size = next === undefined ? fileLeft : next - offset
+    if (size > bytes.length) return hasMore ? null : { kind: 'damage', bytes: Buffer.alloc(0) }
+    return { kind: isPadding ? 'padding' : 'damage', bytes: bytes.subarray(0, size) }
   }
 }

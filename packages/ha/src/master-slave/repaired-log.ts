@@ -1,8 +1,9 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import type { DiskError } from '@apogee/env'
-import { RECORD_PHYSICAL_OFFSET } from '@apogee/protocol'
+import { RECORD_BLANK_MIN_SIZE, RECORD_PHYSICAL_OFFSET } from '@apogee/protocol'
 import type { LogReplication, ReplicaWriter } from '@apogee/store'
 import { LogRecords } from '../raft/log-records.ts'
+import type { Fetched } from './next-record.ts'
 
 /** The beginning of a record, up to its physical offset. */
 const HEAD_SIZE = RECORD_PHYSICAL_OFFSET + 8
@@ -16,7 +17,7 @@ type ReadDone = (error: DiskError | null, bytesRead: number) => void
 export class RepairedLog implements LogReplication {
   private readonly log: LogReplication
   private readonly records: LogRecords
-  /** Whole copies of damaged records, by offset. */
+  /** The other log's bytes where one of the logs is damaged, by offset. The store verifies them before it uses them. */
   readonly copies: Map<number, Buffer> = new Map()
 
   constructor(log: LogReplication) {
@@ -56,10 +57,12 @@ export class RepairedLog implements LogReplication {
    * Takes the record that another log has at `offset`, where the two logs begin to differ. Resolves to false when the
    * record here is another one, and not the same one damaged.
    */
-  async repair(offset: number, copy: Buffer): Promise<boolean> {
-    const isNew = copy.length > 0 && !this.copies.has(offset)
+  async repair(offset: number, fetched: Fetched): Promise<boolean> {
+    const copy = fetched.bytes
+    // The other log may have been repaired since the last fetch.
+    const isNew = copy.length > 0 && !this.copies.get(offset)?.equals(copy)
     if (!isNew || offset + copy.length > this.appended) return false
-    if (!(await this.records.isDamage(LogRecords.printOf(offset, copy)))) return false
+    if (!(await this.isDamage(offset, fetched))) return false
     this.copies.set(offset, copy)
     return true
   }
@@ -105,14 +108,29 @@ export class RepairedLog implements LogReplication {
     this.log.retainFrom(offset)
   }
 
+  private async isDamage(offset: number, { bytes, kind }: Fetched): Promise<boolean> {
+    const end = offset + bytes.length
+    // The next comparison then shows whether the records behind the damage are the same.
+    if (kind === 'damage' && (end === this.appended || (await this.sizeAt(end)) > 0)) return true
+    if (kind === 'padding') {
+      const marker = bytes.subarray(0, RECORD_BLANK_MIN_SIZE)
+      if (marker.equals(await this.bytesAt(offset, marker.length))) return true
+    }
+    return await this.records.isDamage(LogRecords.printOf(offset, bytes))
+  }
+
   /** Returns the size of the record at `offset`; 0 when none begins there. */
-  private sizeAt(offset: number): Promise<number> {
-    const head = Buffer.alloc(HEAD_SIZE)
+  private async sizeAt(offset: number): Promise<number> {
+    const head = await this.bytesAt(offset, HEAD_SIZE)
+    const isRecord = head.length === HEAD_SIZE && readInt64(head, RECORD_PHYSICAL_OFFSET) === offset
+    return isRecord ? readInt32(head, 0) : 0
+  }
+
+  private bytesAt(offset: number, sizeMax: number): Promise<Buffer> {
+    const bytes = Buffer.alloc(sizeMax)
     return new Promise((resolve) => {
-      this.read(offset, head, 0, HEAD_SIZE, (error, bytesRead) => {
-        const isRead = error === null && bytesRead === HEAD_SIZE
-        const isRecord = isRead && readInt64(head, RECORD_PHYSICAL_OFFSET) === offset
-        resolve(isRecord ? readInt32(head, 0) : 0)
+      this.read(offset, bytes, 0, sizeMax, (error, bytesRead) => {
+        resolve(bytes.subarray(0, error === null ? bytesRead : 0))
       })
     })
   }

@@ -11,7 +11,7 @@ import { type TailOutcome, TailSearch, type TailSearchOptions } from './core/tai
 import type { HaCommonOptions, HaDeps } from './ha-options.ts'
 import type { HaSlave, HaSlaveDeps } from './ha-slave.ts'
 import type { HaSlaveStatus } from './ha-status.ts'
-import { NextRecord } from './next-record.ts'
+import { type Fetched, NextRecord } from './next-record.ts'
 import { RepairedLog } from './repaired-log.ts'
 import { reversedSlave } from './reversed-slave.ts'
 
@@ -76,7 +76,7 @@ const FINAL: ReadonlySet<string> = new Set(['HA_DIVERGED', 'HA_DIVERGED_TOO_FAR'
  * would (see HaSlave and TailServer). It serves one slave at a time. Meanwhile the store must accept replicated records.
  *
  * A power cut may have damaged records as well. Where the logs differ, the master fetches the slave's record. If it is
- * the same one and only damaged here, the logs are compared again with that copy, when the slave connects next.
+ * the same one and only damaged on one side, the logs are compared again with that copy, when the slave connects next.
  */
 export class TailFetcher {
   private readonly options: TailFetcherOptions
@@ -247,21 +247,22 @@ export class TailFetcher {
 
   /** Fetches the slave's record at `offset`, to see whether the one of this log is damaged. */
   private fetch(socket: Socket, offset: number): void {
-    const ended = (record: Buffer): void => {
+    const ended = (fetched: Fetched): void => {
       if (slave !== this.slave) return
       const { masterId } = slave
       this.differsAt = -1
       this.disconnect()
-      void this.log.repair(offset, record).then((isDamage) => {
+      void this.log.repair(offset, fetched).then((isDamage) => {
         if (!isDamage) this.recordOutcome(masterId, 'differs')
       })
     }
     const { clock } = this.deps.env
-    const replication = new NextRecord(this.log, offset, (record) => {
+    const replication = new NextRecord(this.log, offset, {
+      otherEnd: () => slave.status.masterOffset,
       // The HaSlave is still at work on these bytes.
-      clock.soon(() => ended(record))
+      onFetched: (fetched) => clock.soon(() => ended(fetched)),
     })
-    const slave = this.slaveOn(socket, {
+    const slave: HaSlave = this.slaveOn(socket, {
       replication,
       onDiverged: ({ at }) => {
         this.compared(slave, at === slave.status.masterOffset ? 'held' : 'differs')
