@@ -24,7 +24,7 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   combinations: [849511279],
   'combinations:pairs': [],
   aged: [32, 171],
-  damage: [30, 59, 69, 113, 849511293, 852243141],
+  damage: [30, 59, 69, 113, 849511293, 852243141, 857371813],
   raft: [46298, 63628],
   'raft:witness': [807, 5638, 20909],
   replication: [186093, 186656, 194021, 204564, 237147],

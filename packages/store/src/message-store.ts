@@ -276,13 +276,16 @@ export class MessageStore {
    * begins there, the result is its end-of-file marker.
    */
   async readRecordAnew(physicalOffset: number, size: number): Promise<Buffer | null> {
-    const { boundaryRepair, queues, readDeps, reader, replication, skippedRanges, tailDispatcher } =
-      this.openParts
+    const { boundaryRepair, checked, queues, readDeps, reader } = this.openParts
+    const { replication, skippedRanges, tailDispatcher } = this.openParts
     await skippedRanges.repairAt(physicalOffset)
     reader.forgetRange(physicalOffset, RECORD_BYTES_MAX)
     const isDispatched = physicalOffset < tailDispatcher.dispatched
+    // A trailer is better evidence than a queue, which lacks the records of an earlier topic with the same name.
     const isPlaced = async (record: Buffer, view: RecordView): Promise<boolean> =>
-      !isDispatched || (await isInQueue(queues, record, view))
+      !isDispatched ||
+      checked.requiresTrailer(physicalOffset, record.length) ||
+      (await isInQueue(queues, record, view))
     const source = { ...readDeps, isPlaced }
     const record = await storedRecordAt(source, physicalOffset, 0)
     if (record !== null) return record
