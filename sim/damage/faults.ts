@@ -41,6 +41,7 @@ export class Saboteur {
   private readonly records: readonly StoredRecord[]
   private readonly earlier: ReadonlyMap<Member, readonly Version[]>
   private readonly logDamage: { member: Member; from: number; to: number }[] = []
+  private readonly applied: (Change & { member: Member })[] = []
   /** The only member whose tables and state may be damaged. */
   private stateVictim: Member | null = null
 
@@ -93,20 +94,31 @@ export class Saboteur {
     return true
   }
 
-  private apply(
-    { files, name }: Member,
-    kind: DamageKind,
-    { bytes, from, path, to }: Change,
-  ): void {
+  private apply(member: Member, kind: DamageKind, change: Change): void {
+    const { files, name } = member
+    const { bytes, from, path, to } = change
+    this.applied.push({ ...change, member })
     if (bytes === null) files.remove(path)
     else files.overwrite(path, bytes)
     this.history.push(`${kind} ${path} [${from}, ${to}) on ${name}`)
     this.kinds.push(kind, rootOf(path))
   }
 
+  /**
+   * Without `apogee.checked`, a record with damage outside its body looks like one that Apache's broker has written. This
+   * is a documented limit, so a member does not get both faults.
+   */
+  private isUndetectable(member: Member, change: Change): boolean {
+    const all = [...this.applied.filter((one) => one.member === member), change]
+    const isSmallInLog = ({ from, path, to }: Change): boolean =>
+      path.startsWith(LOG_FOLDER) && to - from <= SECTOR_BYTES
+    return all.some(({ path }) => path === 'apogee.checked') && all.some(isSmallInLog)
+  }
+
   private reserve(member: Member, change: Change): boolean {
     const { path } = change
     if (DERIVED.test(path)) return true
+    if (this.isUndetectable(member, change)) return false
     if (!path.startsWith(LOG_FOLDER)) {
       this.stateVictim ??= member
       return this.stateVictim === member
