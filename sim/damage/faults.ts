@@ -15,6 +15,8 @@ const WEIGHTS: Readonly<Record<string, number>> = {
 }
 /** These can be rebuilt from the member's own log. */
 const DERIVED = /^(?:consumequeue|index)\//
+/** These prove after a crash that records were written with trailers. */
+const TRAILER_EVIDENCE: readonly string[] = ['apogee.checked', 'abort', 'lock']
 
 /** The content of every file at some time. */
 export type Version = ReadonlyMap<string, Buffer>
@@ -105,14 +107,14 @@ export class Saboteur {
   }
 
   /**
-   * Without `apogee.checked`, a record with damage outside its body looks like one that Apache's broker has written. This
+   * Without TRAILER_EVIDENCE, a record with damage outside its body looks like one that Apache's broker has written. This
    * is a documented limit, so a member does not get both faults.
    */
   private isUndetectable(member: Member, change: Change): boolean {
     const all = [...this.applied.filter((one) => one.member === member), change]
     const isSmallInLog = ({ from, path, to }: Change): boolean =>
       path.startsWith(LOG_FOLDER) && to - from <= SECTOR_BYTES
-    return all.some(({ path }) => path === 'apogee.checked') && all.some(isSmallInLog)
+    return all.some(({ path }) => TRAILER_EVIDENCE.includes(path)) && all.some(isSmallInLog)
   }
 
   private reserve(member: Member, change: Change): boolean {
