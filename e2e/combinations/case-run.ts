@@ -158,6 +158,18 @@ export class CaseRun {
     if (this.setting.servers.stalledMs >= this.sentMs) this.recording.allowsDuplicates = true
   }
 
+  /** Describes each group's progress on the broker, which distinguishes a skipped message from a stalled client. */
+  positions(): Promise<string[]> {
+    const lines = this.topics.flatMap((own, stage) => {
+      const group = this.groupName(stage)
+      return [own, `%RETRY%${group}`, `%DLQ%${group}`].map(async (topic) => {
+        const positions = await this.setting.servers.positions(group, topic).catch(String)
+        return `  ${group} in ${topic}: ${positions}`
+      })
+    })
+    return Promise.all(lines)
+  }
+
   private get producer(): Application {
     return this.setting.applications.get(this.names.producer)!
   }

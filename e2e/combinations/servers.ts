@@ -133,6 +133,19 @@ export class Servers {
     return Number((await this.request(codes.maxOffset, { topic, queueId }))['offset'])
   }
 
+  /** Returns a group's committed offset and the end of each queue, as `committed/end`. */
+  async positions(consumerGroup: string, topic: string): Promise<string> {
+    const client = await this.connect()
+    const position = async (queueId: number): Promise<string> => {
+      const fields = { consumerGroup, topic, queueId }
+      const committed = await client.request(codes.queryConsumerOffset, fields)
+      const end = await client.request(codes.maxOffset, fields)
+      return `${committed.fields['offset'] ?? '-'}/${end.fields['offset'] ?? '-'}`
+    }
+    const all = Promise.all(Array.from({ length: QUEUES }, (_, queueId) => position(queueId)))
+    return (await all.finally(() => client.close())).join(' ')
+  }
+
   /** Sends a message to each queue of these topics, and lets retention delete it on every broker. */
   async ageQueues(topics: readonly string[]): Promise<void> {
     if (topics.length === 0) return

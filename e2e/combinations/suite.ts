@@ -37,7 +37,7 @@ export function describeCases(interruption: Case['interruption']): void {
             t.diagnostic(`allowed, because the broker stalled or a Go send timed out: ${one}`)
         }
         const problems = [...run.recording.errors.map(String), ...violations]
-        if (problems.length > 0) fail(reportOf(run, problems))
+        if (problems.length > 0) fail(await reportOf(run, problems))
       })
     }
   })
@@ -90,7 +90,15 @@ function runAll(
   })
 }
 
-function reportOf({ names, recording }: CaseRun, problems: readonly string[]): string {
+async function reportOf(run: CaseRun, problems: readonly string[]): Promise<string> {
+  const { names, recording } = run
+  const positions = ['Committed offsets and queue ends:', ...(await run.positions())]
   const command = `APOGEE_CASE='${titleOf(names)}' npm run test:combinations`
-  return [...problems, 'History:', ...recording.lines(), `Run it alone: ${command}`].join('\n')
+  return [
+    ...problems,
+    'History:',
+    ...recording.lines(),
+    ...positions,
+    `Run it alone: ${command}`,
+  ].join('\n')
 }

@@ -14,6 +14,7 @@ export type Keys = Readonly<{ accessKey: string; secretKey: string }>
 export const codes = {
   sendMessageV2: 310,
   pullMessage: 11,
+  queryConsumerOffset: 14,
   updateConsumerOffset: 15,
   createTopic: 17,
   maxOffset: 30,
