@@ -60,11 +60,7 @@ test('a dead slave is named until it is retired', async () => {
 })
 
 test('a dead Raft member is named until it is removed', async () => {
-  const world = new AdminWorld(1)
-  await world.startNameServer()
-  const dLegerPeers = 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911'
-  const raft = { brokerName: 'raft', enableDLegerCommitLog: true, dLegerPeers }
-  for (const id of [0, 1, 2]) await world.startBroker(id + 1, { ...raft, dLegerSelfId: `n${id}` })
+  const world = await AdminWorld.startRaft(1)
   await world.pass(3_000)
   deepEqual(await missedByEvents(world), [])
   world.machine('10.0.0.3').kill()

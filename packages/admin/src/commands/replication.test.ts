@@ -2,7 +2,7 @@ import { deepEqual, equal, match, notEqual, ok, rejects } from 'node:assert/stri
 import { test } from 'node:test'
 import { BrokerOperations } from '../operations/broker-operations.ts'
 import { RaftOperations } from '../operations/raft-operations.ts'
-import { AdminWorld, BROKER_1, BROKER_2, CLUSTER } from '../testing/admin-world.ts'
+import { AdminWorld, BROKER_1, BROKER_2, CLUSTER, RAFT_PEERS } from '../testing/admin-world.ts'
 
 /** broker-1 with a slave on the machine of broker-2, which follows it when this returns. */
 async function pair(
@@ -154,11 +154,7 @@ test('a slave refuses a command that only masters carry out, and says so', async
 })
 
 test('getBrokerEpoch shows the terms of a Raft group; other brokers say that they have none', async () => {
-  const world = new AdminWorld(6)
-  await world.startNameServer()
-  const dLegerPeers = 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911'
-  const raft = { brokerName: 'raft', enableDLegerCommitLog: true, dLegerPeers }
-  for (const i of [0, 1, 2]) await world.startBroker(i + 1, { ...raft, dLegerSelfId: `n${i}` })
+  const world = await AdminWorld.startRaft(6)
   await world.startBroker(4)
   await world.pass(3_000)
   const rows = await world.rows('getBrokerEpoch', { brokerName: 'raft' })
@@ -215,11 +211,7 @@ test('a Raft group gets and loses brokers, and another master, by commands', asy
 })
 
 test('commands for a Raft group say so when nothing is to be done, an option is wrong, or no master is there', async () => {
-  const world = new AdminWorld(10)
-  await world.startNameServer()
-  const dLegerPeers = 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911'
-  const raft = { brokerName: 'raft', enableDLegerCommitLog: true, dLegerPeers }
-  for (const i of [0, 1, 2]) await world.startBroker(i + 1, { ...raft, dLegerSelfId: `n${i}` })
+  const world = await AdminWorld.startRaft(10)
   await world.pass(3_000)
   const add = (id: string, peerAddress: string): Promise<unknown> =>
     world.run('broker add-member', { brokerName: 'raft', id, peerAddress })
@@ -232,19 +224,12 @@ test('commands for a Raft group say so when nothing is to be done, an option is 
   await world.pass(3_000)
   await rejects(world.rows('broker members', { brokerName: 'raft' }), {
     code: 'ADMIN_BROKER_NOT_FOUND',
-    message: `raft has no leader: it elects one when a quorum of its members is running (${dLegerPeers})`,
+    message: `raft has no leader: it elects one when a quorum of its members is running (${RAFT_PEERS})`,
   })
 })
 
 test('broker lead changes nothing when a preferred master that runs would take over again', async () => {
-  const world = new AdminWorld(9)
-  await world.startNameServer()
-  const dLegerPeers = 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911'
-  const raft = { brokerName: 'raft', enableDLegerCommitLog: true, dLegerPeers }
-  const preferredLeaderId = 'n0;n1'
-  for (const i of [0, 1, 2]) {
-    await world.startBroker(i + 1, { ...raft, preferredLeaderId, dLegerSelfId: `n${i}` })
-  }
+  const world = await AdminWorld.startRaft(9, { preferredLeaderId: 'n0;n1' })
   await world.pass(3_000)
   const leader = async (): Promise<unknown> => {
     const rows = await world.rows('broker members', { brokerName: 'raft' })
@@ -266,11 +251,7 @@ test('broker lead changes nothing when a preferred master that runs would take o
 })
 
 test('broker lead restores preferredLeaderId after a lost response, and reports an election', async (t) => {
-  const world = new AdminWorld(9)
-  await world.startNameServer()
-  const dLegerPeers = 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911'
-  const raft = { brokerName: 'raft', enableDLegerCommitLog: true, dLegerPeers }
-  for (const i of [0, 1, 2]) await world.startBroker(i + 1, { ...raft, dLegerSelfId: `n${i}` })
+  const world = await AdminWorld.startRaft(9)
   await world.pass(3_000)
   const { cluster, transport } = world.admin
   const brokers = new BrokerOperations(transport, cluster)

@@ -19,6 +19,7 @@ import { TestConsumer, type TestConsumerOptions } from './test-consumer.ts'
 export const NAMESRV = '10.0.1.1:9876'
 export const BROKER_1 = '10.0.0.1:10911'
 export const BROKER_2 = '10.0.0.2:10911'
+export const RAFT_PEERS = 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911'
 export const CLUSTER = 'DefaultCluster'
 
 /** Simulated servers with an Admin for them, and consumers that tests can ask about. */
@@ -56,6 +57,22 @@ export class AdminWorld extends ServerWorld {
     const world = new AdminWorld(seed, values)
     await world.startNameServer()
     for (let i = 1; i <= brokers; i++) await world.startBroker(i)
+    return world
+  }
+
+  /** Starts a NameServer and the Raft group `raft` with the members RAFT_PEERS. */
+  static async startRaft(
+    seed: number,
+    values: Partial<BrokerConfigValues> = {},
+  ): Promise<AdminWorld> {
+    const world = await AdminWorld.start(seed, 0)
+    const raft = {
+      brokerName: 'raft',
+      enableDLegerCommitLog: true,
+      dLegerPeers: RAFT_PEERS,
+      ...values,
+    }
+    for (const id of [0, 1, 2]) await world.startBroker(id + 1, { ...raft, dLegerSelfId: `n${id}` })
     return world
   }
 
