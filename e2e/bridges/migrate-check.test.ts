@@ -152,11 +152,9 @@ async function pair(t: TestContext, major: number): Promise<void> {
     const tables = await tablesOf(client)
     const { failed, sets } = await check()
     deepEqual(await tablesOf(client), tables)
+    equal(failed, '')
     const { delayed, timers, transactions } = sets[0]!.backlog!
-    deepEqual(
-      [failed, sets[0]!.nextStep, delayed, transactions, timers > 0],
-      ['', 2, 1, 1, major === 5],
-    )
+    deepEqual([sets[0]!.nextStep, delayed, transactions, timers > 0], [2, 1, 1, major === 5])
   })
   await t.test('a copy passes after production has moved on', async (own) => {
     const [backup, store] = [join(master.dir, 'backup'), join(master.dir, 'copy')]
