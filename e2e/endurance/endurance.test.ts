@@ -9,8 +9,8 @@ const DURATION_MS = 5 * 60_000
 test('five minutes of churn and maintenance lose no message', {
   timeout: 5 * DURATION_MS,
 }, async () => {
-  const { heapPercents, problems } = await runEndurance(DURATION_MS)
+  const { growths, problems } = await runEndurance(DURATION_MS)
   deepEqual(problems, [])
-  const excesses = heapProblems(heapPercents, DURATION_MS)
+  const excesses = heapProblems(growths, DURATION_MS)
   assertBound(excesses.length === 0, excesses.join('\n'))
 })

@@ -1,19 +1,24 @@
-// The bound on heap growth after the warm-up.
+// The bounds on heap growth after the warm-up.
+import type { Growth } from './samples.ts'
 
-/** In a shorter run, the warm-up ends before the servers' ten-minute grace periods, and code is still being compiled. */
-const LONG_RUN_MS = 30 * 60_000
-const LONG_RUN_PERCENT = 5
-const SHORT_RUN_PERCENT = 25
+const MINUTE_MS = 60_000
 
-export function heapProblems(
-  heapPercents: ReadonlyMap<string, number>,
-  durationMs: number,
-): string[] {
-  const limit = durationMs >= LONG_RUN_MS ? LONG_RUN_PERCENT : SHORT_RUN_PERCENT
-  return [...heapPercents]
-    .filter(([, percent]) => percent >= limit)
-    .map(
-      ([name, percent]) =>
-        `${name}: the heap grew by ${percent.toFixed(1)} %; the limit is ${limit} %`,
+/** Each bound applies to runs of at least `fromMs`. */
+const BOUNDS = [
+  { fromMs: 0, field: 'heapPercent', what: 'the heap', limit: 25 },
+  // In a shorter run, the warm-up ends before the servers' ten-minute grace periods.
+  { fromMs: 30 * MINUTE_MS, field: 'dataPercent', what: 'the heap without code', limit: 5 },
+  // In a shorter run, newly compiled code alone takes most of this limit.
+  { fromMs: 60 * MINUTE_MS, field: 'heapPercent', what: 'the heap', limit: 5 },
+] as const
+
+export function heapProblems(growths: ReadonlyMap<string, Growth>, durationMs: number): string[] {
+  return [...growths].flatMap(([name, growth]) => {
+    const bound = BOUNDS.findLast(
+      ({ field, fromMs, limit }) => durationMs >= fromMs && growth[field] >= limit,
     )
+    if (bound === undefined) return []
+    const percent = growth[bound.field].toFixed(1)
+    return [`${name}: ${bound.what} grew by ${percent} %; the limit is ${bound.limit} %`]
+  })
 }

@@ -26,7 +26,7 @@ function readArguments(): { durationMs: number; snapshotDir?: string } {
 
 const request = readArguments()
 const outcome = await runEndurance(request.durationMs, request.snapshotDir)
-const problems = [...outcome.problems, ...heapProblems(outcome.heapPercents, request.durationMs)]
+const problems = [...outcome.problems, ...heapProblems(outcome.growths, request.durationMs)]
 if (problems.length === 0) console.log('\nPassed')
 else {
   console.log(['', ...problems, `Failed. Stores and logs are kept in ${outcome.dir}`].join('\n'))

@@ -6,7 +6,7 @@ import { type Drivers, startDrivers } from './drivers.ts'
 import { install } from './installation.ts'
 import { Maintenance } from './maintenance.ts'
 import { Sampler } from './sampler.ts'
-import { formatUsage, growthOf, HEADER } from './samples.ts'
+import { formatUsage, type Growth, growthOf, HEADER } from './samples.ts'
 import { Schedule } from './schedule.ts'
 import { openSite, type Site } from './site.ts'
 import { runTraffic } from './traffic.ts'
@@ -17,7 +17,7 @@ export interface Outcome {
   /** Missing messages, activities that never happened, and the error that ended the run early. */
   readonly problems: string[]
   /** The growth after the warm-up, for each server that was never restarted. */
-  readonly heapPercents: Map<string, number>
+  readonly growths: Map<string, Growth>
 }
 
 export async function runEndurance(durationMs: number, snapshotDir?: string): Promise<Outcome> {
@@ -31,7 +31,7 @@ export async function runEndurance(durationMs: number, snapshotDir?: string): Pr
     const schedule = new Schedule(durationMs)
     const sites = [openSite(raft, schedule), openSite(pair, schedule)]
     const sampler = new Sampler([...raft.members, ...pair.members], schedule)
-    const outcome: Outcome = { dir, problems: [], heapPercents: new Map() }
+    const outcome: Outcome = { dir, problems: [], growths: new Map() }
     try {
       await Promise.all([sampler.run(snapshotDir), ...sites.map((site) => exercise(site, drivers))])
     } catch (error) {
@@ -60,7 +60,7 @@ function reportSite({ activities, ledger, name }: Site, { problems }: Outcome): 
     problems.push(`${name}: ${problem}`)
 }
 
-function reportGrowth(sampler: Sampler, { heapPercents, problems }: Outcome): void {
+function reportGrowth(sampler: Sampler, { growths, problems }: Outcome): void {
   console.log(`\nMedians of the first and last quarter after the warm-up\n${HEADER}`)
   for (const [{ name }, samples] of sampler.samples) {
     const growth = growthOf(samples)
@@ -71,6 +71,6 @@ function reportGrowth(sampler: Sampler, { heapPercents, problems }: Outcome): vo
     console.log(formatUsage(name, growth.first))
     const summary = `heap growth ${growth.heapPercent.toFixed(1)} % (code ${growth.codePercent.toFixed(1)})`
     console.log(`${formatUsage('', growth.last)}   ${summary}`)
-    heapPercents.set(name, growth.heapPercent)
+    growths.set(name, growth)
   }
 }

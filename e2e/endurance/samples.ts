@@ -11,6 +11,8 @@ export interface Growth {
   readonly heapPercent: number
   /** The percentage points of `heapPercent` that are due to code. */
   readonly codePercent: number
+  /** The growth of the heap without code, relative to its own size. */
+  readonly dataPercent: number
 }
 
 const MIB = 1 << 20
@@ -42,7 +44,8 @@ export function growthOf(samples: readonly Usage[]): Growth | null {
   const first = medians(samples.slice(0, size))
   const last = medians(samples.slice(-size))
   const percent = (field: keyof Usage): number => (100 * (last[field] - first[field])) / first.heap
-  return { first, last, heapPercent: percent('heap'), codePercent: percent('code') }
+  const dataPercent = 100 * ((last.heap - last.code) / (first.heap - first.code) - 1)
+  return { first, last, heapPercent: percent('heap'), codePercent: percent('code'), dataPercent }
 }
 
 function medians(samples: readonly Usage[]): Usage {

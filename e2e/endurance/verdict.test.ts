@@ -62,9 +62,22 @@ test('heap growth of 5 % fails an hour, and a single peak does not', () => {
   const problemsOf = (last: readonly number[]): string[] => {
     const rest = { code: 0, external: 0, rss: 0, descriptors: 0, metadata: 0 }
     const heaps = [...Array.from({ length: 9 }, () => 100), ...last]
-    const { heapPercent } = growthOf(heaps.map((heap) => ({ heap, ...rest })))!
-    return heapProblems(new Map([['proxy', heapPercent]]), parseDuration('1h'))
+    const growth = growthOf(heaps.map((heap) => ({ heap, ...rest })))!
+    return heapProblems(new Map([['proxy', growth]]), parseDuration('1h'))
   }
   deepEqual(problemsOf([104, 104, 200]), [])
   deepEqual(problemsOf([105, 105, 100]), ['proxy: the heap grew by 5.0 %; the limit is 5 %'])
+})
+
+test('half an hour tolerates compiled code, but not the same growth of data', () => {
+  const first = { heap: 100, code: 50, external: 0, rss: 0, descriptors: 0, metadata: 0 }
+  const problemsOf = (heap: number, code: number, duration: string): string[] => {
+    const growth = growthOf([first, { ...first, heap, code }])!
+    return heapProblems(new Map([['n0', growth]]), parseDuration(duration))
+  }
+  deepEqual(problemsOf(106, 55, '30m'), [])
+  deepEqual(problemsOf(106, 55, '1h'), ['n0: the heap grew by 6.0 %; the limit is 5 %'])
+  deepEqual(problemsOf(103, 50, '30m'), [
+    'n0: the heap without code grew by 6.0 %; the limit is 5 %',
+  ])
 })
