@@ -23,7 +23,7 @@ import { until } from '../harness/until.ts'
 
 const timeout = 400_000
 const STEP_MS = 90_000
-const CODES = { commit: 15, send: 310, staticTopic: 513, pop: 200_050 } as const
+const CODES = { commit: 15, runtimeInfo: 28, send: 310, staticTopic: 513, pop: 200_050 } as const
 const CONF: BrokerConf = {
   mappedFileSizeCommitLog: 1 << 20,
   mappedFileSizeConsumeQueue: 20_000,
@@ -69,6 +69,15 @@ async function registered(...brokers: Broker[]): Promise<void> {
     const listOf = (list: { address: string }[]) => String(list.map((one) => one.address).sort())
     return all[0]?.brokerId === 0 && listOf(all) === listOf(brokers)
   })
+  // Apache 4.9 fails this request with a NoSuchElementException right after its start.
+  for (const { address } of brokers) {
+    const client = await RawClient.connect(address)
+    const responds = async (): Promise<boolean> => {
+      const { remark } = await client.request(CODES.runtimeInfo, {})
+      return !String(remark).includes('NoSuchElementException')
+    }
+    await until(`${address} has statistics`, STEP_MS, responds).finally(() => client.close())
+  }
 }
 
 async function report(words: string[], keys = {}): Promise<MigrationReport & { failed: string }> {
