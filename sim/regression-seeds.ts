@@ -28,5 +28,5 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   raft: [46298, 63628],
   'raft:witness': [807, 5638, 20909],
   replication: [186093, 186656, 194021, 204564, 237147],
-  'replication:stores': [774612494],
+  'replication:stores': [774612494, 862449224],
 }

@@ -174,6 +174,8 @@ export class Truth {
   masterBack(heard: readonly SimNode[] | null): void {
     const held = this.master.log.held(false)
     for (const message of this.messages) {
+      // A restored log may begin where an empty slave's does, and begins at 0 again if it stays empty until a restart.
+      if (this.isRestored && message.offset < held.start) message.isExcused = true
       if (message.isExcused || message.offset < held.start) continue
       if (this.master.log.has(held, message)) continue
       const isPromised = !this.isRestored && this.isPromised(message, heard !== null)
