@@ -144,16 +144,21 @@ export class ReplicaSet {
   async leader(): Promise<BrokerNode> {
     let leader: BrokerNode | undefined
     await until('a leader takes messages', LEADER_MS, async () => {
+      let refusal = 'no member is the leader'
       for (const node of this.masters) {
         if (!node.isRunning) continue
         // A follower of Apogee's passes messages on to the leader, so an answer does not tell which node leads.
         if (this.name === 'apogee' && !(await isMaster(node, this.keys))) continue
         const probe = sendWhole(node.address, 'LeaderProbe', 'probe', true, this.keys)
-        if ((await probe.catch(() => null))?.code !== 0) continue
+        const answer = await probe.catch(() => null)
+        if (answer?.code !== 0) {
+          refusal = `${node.address} responds: ${answer?.remark ?? 'nothing'}`
+          continue
+        }
         leader = node
         return true
       }
-      return false
+      throw new Error(refusal)
     })
     return leader as BrokerNode
   }

@@ -23,8 +23,9 @@ const PLAN: Readonly<Record<string, string>> = {
   production: '--ceilings --warmup 30',
   'send-async': '--ceilings --candidates apogee,apache,nats --jvm-warmup 120',
   'send-sync': '--candidates apogee,apache,nats --shapes 1x64 --seconds 2 --jvm-warmup 120',
-  // DLedger needs minutes of warm-up, so only `production` includes it.
-  'raft-writes': '--ceilings --candidates apogee,nats --shapes 1x64,16x4,1x1024',
+  // DLedger needs minutes of warm-up, so only `production` includes it. A longer run would need more disk space.
+  'raft-writes':
+    '--ceilings --candidates apogee,nats --shapes 1x64,16x4,1x1024 --warmup 10 --seconds 2',
   security: '--ceilings',
   // A longer run would need more disk space.
   batches: '--ceilings --warmup 10 --seconds 2',
