@@ -47,17 +47,19 @@ export class Proxies {
     return new Proxies(address, servers, balancer)
   }
 
-  /** Checks that both proxies have relayed requests, and refused none. `keys` are needed with access control. */
-  async assertNothingRefused(keys?: Keys): Promise<void> {
+  /** Checks that `usedMin` proxies have relayed requests, and none has refused one. `keys` are for access control. */
+  async assertNothingRefused(keys?: Keys, usedMin: number = this.servers.length): Promise<void> {
+    let used = 0
     for (const { name, port } of this.servers) {
       const metrics = await metricsOf(port + 1, keys)
-      ok(REQUESTS.test(metrics), `${name} has relayed no request`)
+      if (REQUESTS.test(metrics)) used++
       const lines = metrics.match(REFUSALS) ?? []
       // A broker also counts as unavailable when a busy machine delays its response to a ping.
       assertBound(lines.length === 0, `${name}: ${lines.join(', ')}`)
       const others = lines.filter((line) => !line.includes('broker_unavailable'))
       deepEqual(others, [], name)
     }
+    ok(used >= usedMin, `only ${used} of the proxies have relayed a request`)
   }
 
   async kill(): Promise<void> {

@@ -200,7 +200,9 @@ before(async () => {
 after(() => Promise.all([proxies, ...masters].map((servers) => servers.kill())))
 
 testProgram('Go, through proxies in front of one master', startGo, goScenarios)
-test('the proxies have refused no request from Go', () => proxies.assertNothingRefused())
+// The load balancer may give the few broker connections of these scenarios to one proxy.
+test('the proxies have refused no request from Go', () =>
+  proxies.assertNothingRefused(undefined, 1))
 
 describe('through proxies in front of two masters', () => {
   before(async () => {
