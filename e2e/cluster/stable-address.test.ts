@@ -83,7 +83,14 @@ test('clients continue when the leader hangs [full]', async (t) => {
   // on such a connection, even after it is closed. Go then retries, and Java 4.9 fails one send of each sender.
   const go = { sendGapMs: 4000, consumeGapMs: 7000 }
   const java4 = { ...go, failedSends: 2 }
-  const exceptions = { go_via_leader: go, java4_via_leader: java4, java4_via_follower: java4 }
+  // Java 5 can miss the close of such a connection if two threads have reconnected at once; see failover.md.
+  const java5 = { failedSends: 1 }
+  const exceptions = {
+    go_via_leader: go,
+    java4_via_leader: java4,
+    java4_via_follower: java4,
+    java5_via_follower: java5,
+  }
   await failLeader(t, (leader) => leader.suspend(), exceptions)
 })
 
