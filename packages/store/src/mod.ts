@@ -30,7 +30,7 @@ export {
 } from './commit-log/commit-log-options.ts'
 export { hasPlace, RECORD_SIZE_MAX } from './commit-log/plausible-record.ts'
 export { RecordDraft } from './commit-log/record-draft.ts'
-export { headsIn } from './commit-log/record-heads.ts'
+export { HEAD_SIZE, headsIn } from './commit-log/record-heads.ts'
 export { checkConfigFiles, type FileCheck } from './config-file/check-config-files.ts'
 export { CONFIG_CHECKSUMS, ConfigChecksums } from './config-file/config-checksums.ts'
 export { ConfigFile, type ConfigText } from './config-file/config-file.ts'

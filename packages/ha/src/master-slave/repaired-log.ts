@@ -1,12 +1,9 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import type { DiskError } from '@apogee/env'
 import { RECORD_BLANK_MIN_SIZE, RECORD_PHYSICAL_OFFSET } from '@apogee/protocol'
-import type { LogReplication, ReplicaWriter } from '@apogee/store'
+import { HEAD_SIZE, type LogReplication, type ReplicaWriter } from '@apogee/store'
 import { LogRecords } from '../raft/log-records.ts'
 import type { Fetched } from './next-record.ts'
-
-/** The beginning of a record, up to its physical offset. */
-const HEAD_SIZE = RECORD_PHYSICAL_OFFSET + 8
 
 type ReadDone = (error: DiskError | null, bytesRead: number) => void
 

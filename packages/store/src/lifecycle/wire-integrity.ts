@@ -9,7 +9,6 @@ import { scrubQueues } from '../integrity/queue-scrub.ts'
 import { Scrub } from '../integrity/scrub.ts'
 import { UnitAudit } from '../integrity/unit-audit.ts'
 import type { ReadDeps } from '../read/get-message.ts'
-import type { LogReader } from '../read/log-reader.ts'
 import { LogScan } from '../read/log-scan.ts'
 import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoredParts } from './store-parts.ts'
@@ -18,7 +17,6 @@ interface LogParts {
   dispatcher: RecordDispatcher
   log: CommitLog
   readDeps: ReadDeps
-  reader: LogReader
   skippedRanges: SkippedRanges
 }
 
@@ -58,7 +56,7 @@ export function wireIntegrity(
   scrub.addCheck((pace) => scrubQueues(queues, pace))
   const boundaryRepair = new BoundaryRepair({
     files,
-    reader: parts.reader,
+    reader: readDeps.reader,
     log,
     newScan,
     end,

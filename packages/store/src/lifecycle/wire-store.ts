@@ -113,7 +113,7 @@ export function wireStore(
   const parts = { tail, log, damaged, holes, skippedRanges, tailDispatcher, maintenance }
   const replication = wireReplication(stored, parts, listeners)
   const others = { report, reader, readDeps, catchUp, dispatchLoop, checkpointing }
-  const integrity = wireIntegrity(stored, { dispatcher, log, readDeps, reader, skippedRanges })
+  const integrity = wireIntegrity(stored, { dispatcher, log, readDeps, skippedRanges })
   const checks = wireFileChecks(stored, { ...parts, ...others, ...integrity })
   return { ...stored, ...parts, ...others, ...checks, probe, replication, ...integrity }
 }
