@@ -6,14 +6,14 @@ const BLOCK_SIZE = 4096
 const BLOCKS = 512
 
 /** Returns how many whole blocks a reader gets that wants `share` of the log. */
-function pass(regions: DenseRegions, share: number): number {
+function pass(regions: DenseRegions, share: number, group = 'G'): number {
   let blocks = 0
   for (let start = 0; start < BLOCKS * BLOCK_SIZE; start += BLOCK_SIZE) {
-    if (regions.wantsBlock(start, 0)) {
-      regions.noteBlockRead(start, 0)
+    if (regions.wantsBlock(group, start, 0)) {
+      regions.noteBlockRead(group, start, 0)
       blocks++
     }
-    regions.noteDemand(start, share * BLOCK_SIZE, 0)
+    regions.noteDemand(group, start, share * BLOCK_SIZE, 0)
   }
   return blocks
 }
@@ -21,7 +21,7 @@ function pass(regions: DenseRegions, share: number): number {
 test('every further group reads a dense backlog in whole blocks', () => {
   const regions = new DenseRegions(BLOCK_SIZE)
   pass(regions, 0.5)
-  for (let group = 0; group < 10; group++) equal(pass(regions, 0.5), BLOCKS)
+  for (let group = 0; group < 10; group++) equal(pass(regions, 0.5, `G${group}`), BLOCKS)
 })
 
 test('queues that have drifted apart do not each copy every block', () => {
@@ -29,4 +29,26 @@ test('queues that have drifted apart do not each copy every block', () => {
   let blocks = 0
   for (let queue = 0; queue < 64; queue++) blocks += pass(regions, 1 / 64)
   ok(blocks < 5 * BLOCKS, `${blocks} blocks`)
+})
+
+test('a sparse group does not read whole blocks because another group has just read densely', () => {
+  const regions = new DenseRegions(BLOCK_SIZE)
+  pass(regions, 0.5, 'dense')
+  const blocks = pass(regions, 1 / 256, 'sparse')
+  ok(blocks <= BLOCKS / 32, `${blocks} blocks`)
+})
+
+test('sparse groups that catch up together share whole blocks', () => {
+  const regions = new DenseRegions(BLOCK_SIZE)
+  const groups = Array.from({ length: 200 }, (_, index) => `G${index}`)
+  let blocks = 0
+  for (let start = 0; start < BLOCKS * BLOCK_SIZE; start += BLOCK_SIZE) {
+    const reader = groups.find((group) => regions.wantsBlock(group, start, 0))
+    if (reader !== undefined) {
+      regions.noteBlockRead(reader, start, 0)
+      blocks++
+    }
+    for (const group of groups) regions.noteDemand(group, start, BLOCK_SIZE / groups.length, 0)
+  }
+  ok(blocks > 0.95 * BLOCKS, `${blocks} blocks`)
 })

@@ -8,6 +8,8 @@ const DENSE_SHARE = 1 / 8
 const RECENT_MS = 10_000
 /** Blocks are read again while that copies at most this multiple of the demand. */
 const COPY_FACTOR = 3
+const READERS_MAX = 4096
+const CREDIT_BLOCKS_MAX = 64
 
 interface Region {
   demandBytes: number
@@ -25,6 +27,11 @@ interface Region {
  */
 export class DenseRegions {
   private readonly regions = new Map<number, Region>()
+  /**
+   * The bytes of whole blocks that each reader has earned with its own demand. Otherwise, a sparse reader would pay for a
+   * block per record in a region that another one has just made dense.
+   */
+  private readonly credits = new Map<string, { bytes: number }>()
   private readonly blockSize: number
   private readonly regionSize: number
 
@@ -34,7 +41,9 @@ export class DenseRegions {
   }
 
   /** Notes that a reader wants `bytes` of records near `offset`. */
-  noteDemand(offset: number, bytes: number, nowMs: number): void {
+  noteDemand(reader: string, offset: number, bytes: number, nowMs: number): void {
+    const credit = this.creditOf(reader)
+    credit.bytes = Math.min(credit.bytes + bytes / DENSE_SHARE, CREDIT_BLOCKS_MAX * this.blockSize)
     const region = this.regionAt(offset, nowMs)
     const kept = keptOf(region, nowMs)
     region.demandBytes = region.demandBytes * kept + bytes
@@ -47,7 +56,8 @@ export class DenseRegions {
    * block is read again for a further group, but not for each of many queues that have drifted apart: their single records
    * from the page cache cost less.
    */
-  wantsBlock(start: number, nowMs: number): boolean {
+  wantsBlock(reader: string, start: number, nowMs: number): boolean {
+    if (this.creditOf(reader).bytes < 0) return false
     const number = Math.floor(start / this.regionSize)
     const region = this.regions.get(number)
     if (region !== undefined && this.wasRead(region, start, nowMs)) {
@@ -57,11 +67,17 @@ export class DenseRegions {
     return demand >= this.regionSize * DENSE_SHARE
   }
 
-  noteBlockRead(start: number, nowMs: number): void {
+  noteBlockRead(reader: string, start: number, nowMs: number): void {
+    this.creditOf(reader).bytes -= this.blockSize
     const region = this.regionAt(start, nowMs)
     if (this.wasRead(region, start, nowMs)) region.rereadBytes += this.blockSize
     region.blockReadMs ??= new Float64Array(REGION_BLOCKS).fill(Number.NEGATIVE_INFINITY)
     region.blockReadMs[this.indexOf(start)] = nowMs
+  }
+
+  private creditOf(reader: string): { bytes: number } {
+    const { credits } = this
+    return credits.get(reader) ?? insertBounded(credits, reader, { bytes: 0 }, READERS_MAX)
   }
 
   private wasRead({ blockReadMs }: Region, start: number, nowMs: number): boolean {

@@ -288,7 +288,7 @@ export class GetResult {
     this.loading = 1
     const count = chosen.load(this.owner, this.started, this.loaded)
     if (count < this.count) this.endStepBefore(count)
-    this.reader.noteDemand(chosen.offsetOf(0), this.bytes)
+    this.reader.noteDemand(this.owner, chosen.offsetOf(0), this.bytes)
     this.loaded(null)
   }
 

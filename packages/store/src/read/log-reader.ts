@@ -131,8 +131,8 @@ export class LogReader {
   }
 
   /** Notes that a consumer wants `bytes` of records near `offset`; see DenseRegions. */
-  noteDemand(offset: number, bytes: number): void {
-    this.regions.noteDemand(offset, bytes, this.deps.clock.monotonicMs())
+  noteDemand(owner: ReadOwner, offset: number, bytes: number): void {
+    this.regions.noteDemand(owner.name, offset, bytes, this.deps.clock.monotonicMs())
   }
 
   /**
@@ -242,7 +242,8 @@ export class LogReader {
           resolve(whole ? bytes : error)
         })
       // Timers and retries are often read in the order of the log. Queries are not.
-      if (owner === ReadFor.service && offset < this.tailStart()) this.noteDemand(offset, size)
+      if (owner === ReadFor.service && offset < this.tailStart())
+        this.noteDemand(owner, offset, size)
       if (this.cachedEnd(offset, offset + size) >= offset + size) load()
       else this.deps.reads.run(owner, load)
     })
@@ -308,9 +309,9 @@ export class LogReader {
   /** Returns `null` when the block is not worth reading, or all cached blocks are in use. */
   private readCached(owner: ReadOwner, start: number): LogBlock | null {
     const nowMs = this.deps.clock.monotonicMs()
-    const block = this.regions.wantsBlock(start, nowMs) ? this.free() : null
+    const block = this.regions.wantsBlock(owner.name, start, nowMs) ? this.free() : null
     if (block === null) return null
-    this.regions.noteBlockRead(start, nowMs)
+    this.regions.noteBlockRead(owner.name, start, nowMs)
     this.blocks.delete(start)
     this.blocks.set(start, block)
     return this.readInto(owner, block, start)
