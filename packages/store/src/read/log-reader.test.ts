@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { ManualClock } from '@apogee/env/testing'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { Tail } from '../commit-log/tail.ts'
+import { ReadFor } from '../schedule/read-owner.ts'
 import { testReads } from '../testing/test-reads.ts'
 import { LogReader } from './log-reader.ts'
 
@@ -29,7 +30,7 @@ test('reads a range that has the tail in its middle and the padding of the file 
     tail,
     written: () => written,
   })
-  reader.noteDemand(0, 1 << 20)
+  reader.noteDemand(ReadFor.service, 0, 1 << 20)
   // The cached block ends where the log ended at the start of the store.
   await reader.fetch(0, written)
   const chunk = tail.room(written, 200, 0)
