@@ -60,6 +60,7 @@ export {
   timerFlags,
   timerOutMs,
 } from './dispatch/timer-code.ts'
+export { readAt } from './file-access.ts'
 export { prepareFolders, removeTree } from './folders.ts'
 export { findDamagedIndexFiles, type IndexFileDamage } from './index-file/check-closed-index.ts'
 export { fileSizeOf as indexFileSize } from './index-file/layout.ts'

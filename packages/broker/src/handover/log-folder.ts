@@ -1,6 +1,6 @@
 import type { Disk } from '@apogee/env'
 import type { MessageExt } from '@apogee/protocol'
-import { HEAD_SIZE, headsIn, RECORD_SIZE_MAX } from '@apogee/store'
+import { HEAD_SIZE, headsIn, RECORD_SIZE_MAX, readAt } from '@apogee/store'
 import { readMessage } from '../redelivery/read-message.ts'
 
 const CHUNK_BYTES = 1 << 20
@@ -26,13 +26,7 @@ export class LogFolder {
   read(offset: number, length: number): Buffer {
     const found = this.files.findLast(({ start }) => start <= offset)
     if (found === undefined) return Buffer.alloc(0)
-    const bytes = Buffer.alloc(length)
-    const file = this.disk.open(found.path, { readOnly: true })
-    try {
-      return bytes.subarray(0, file.readNow(bytes, 0, length, offset - found.start))
-    } finally {
-      file.close()
-    }
+    return readAt(this.disk, found.path, offset - found.start, length)
   }
 
   /** Yields the intact records that begin below `end`, newest first. */

@@ -2,7 +2,7 @@
 // and would delete restored topics or skip restored messages. A shorter log alone does not show a restore, because a power
 // cut and damage shorten it too: other tables must have been replaced as well.
 import type { Disk } from '@apogee/env'
-import type { ConfigChecksums } from '@apogee/store'
+import { type ConfigChecksums, readAt } from '@apogee/store'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 
 interface StorePlace {
@@ -50,15 +50,10 @@ function isUnwritten({ commitLogFolder, disk, root }: StorePlace, offset: number
   const folder = commitLogFolder ?? `${root}/commitlog`
   const name = disk.list(folder).findLast((one) => /^\d{20}$/.test(one) && Number(one) <= offset)
   if (name === undefined) return false
-  const file = disk.open(`${folder}/${name}`, { readOnly: true })
   try {
-    const bytes = Buffer.alloc(PROBE_BYTES)
-    file.readNow(bytes, 0, bytes.length, offset - Number(name))
-    return bytes.every((byte) => byte === 0)
+    return !readAt(disk, `${folder}/${name}`, offset - Number(name), PROBE_BYTES).some(Boolean)
   } catch {
     // An unreadable region is damage, which the store reports, and no sign of a restore.
     return false
-  } finally {
-    file.close()
   }
 }

@@ -5,7 +5,7 @@
 //     {"number":7,"isMirrored":true,"state":{…}}
 //     3735928559                                      CRC-32 of the first line
 import type { Disk } from '@apogee/env'
-import { decodeJsonLine, encodeJsonLine } from '@apogee/store'
+import { decodeJsonLine, encodeJsonLine, readAt } from '@apogee/store'
 
 /** The name of the mirror in the root of a store. */
 export const RAFT_STATE_MIRROR = 'apogee.raft'
@@ -73,14 +73,7 @@ export function readCopies<State>(folder: string, disk: Disk): StateCopies<State
 }
 
 function readSaved<State>(path: string, disk: Disk): SavedState<State> | null {
-  const file = disk.open(path, { readOnly: true })
-  try {
-    const bytes = Buffer.alloc(file.size())
-    file.readNow(bytes, 0, bytes.length, 0)
-    return decodeJsonLine(bytes, 'decimal') as SavedState<State> | null
-  } finally {
-    file.close()
-  }
+  return decodeJsonLine(readAt(disk, path, 0), 'decimal') as SavedState<State> | null
 }
 
 export function newestOf<State>(copies: StateCopies<State>): SavedState<State> | null {

@@ -1,4 +1,5 @@
 import type { Disk } from '@apogee/env'
+import { closing, readAt } from '../file-access.ts'
 
 // The file `abort` exists while a broker has the store open. If it exists at the start, the last run crashed. Apache's
 // broker has the same rule and ignores the content, which is:
@@ -109,12 +110,7 @@ export class AbortFile {
   /** Marks that the page cache may show parts of the log that never reached the disk. Throws a DiskError. */
   markFailed(): void {
     if (!this.disk.exists(this.path)) return
-    const file = this.disk.open(this.path)
-    try {
-      file.writeNow(Buffer.from(FAILED), file.size())
-    } finally {
-      file.close()
-    }
+    closing(this.disk.open(this.path), (file) => file.writeNow(Buffer.from(FAILED), file.size()))
   }
 
   /** Marks the stop as clean. Throws a DiskError. */
@@ -124,13 +120,7 @@ export class AbortFile {
   }
 
   private text(): string {
-    const file = this.disk.open(this.path)
-    try {
-      const bytes = Buffer.alloc(SIZE_MAX)
-      return bytes.toString('latin1', 0, file.readNow(bytes, 0, bytes.length, 0))
-    } finally {
-      file.close()
-    }
+    return readAt(this.disk, this.path, 0, SIZE_MAX).toString('latin1')
   }
 
   /** Returns when the store was created, or an Apache broker last started on it, ms. */

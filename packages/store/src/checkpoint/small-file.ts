@@ -1,4 +1,5 @@
 import type { Disk, DiskError, Done } from '@apogee/env'
+import { readAt, writeAt } from '../file-access.ts'
 import { folderOf, folderSync } from '../folders.ts'
 
 /** A file of fixed size. Parts of it are overwritten and synced without blocking the loop. */
@@ -18,13 +19,7 @@ export class SmallFile {
   /** Returns the first `length` bytes; missing ones are zeros. Throws a DiskError. */
   read(length: number): Buffer {
     const bytes = Buffer.alloc(length)
-    if (!this.disk.exists(this.path)) return bytes
-    const file = this.disk.open(this.path)
-    try {
-      bytes.fill(0, file.readNow(bytes, 0, length, 0))
-    } finally {
-      file.close()
-    }
+    if (this.disk.exists(this.path)) readAt(this.disk, this.path, 0, length).copy(bytes)
     return bytes
   }
 
@@ -40,13 +35,7 @@ export class SmallFile {
 
   /** Writes and syncs `bytes` in the existing file before it returns. Throws a DiskError. */
   writeNow(bytes: Uint8Array, position: number): void {
-    const file = this.disk.open(this.path)
-    try {
-      file.writeNow(bytes, position)
-      file.syncNow()
-    } finally {
-      file.close()
-    }
+    writeAt(this.disk, this.path, position, bytes)
   }
 
   private written(error: DiskError | null, isNew: boolean, done: Done): void {

@@ -1,4 +1,5 @@
 import { ApogeeError, writeInt64 } from '@apogee/base'
+import { writeAt } from '../file-access.ts'
 import { folderOf } from '../folders.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import { updateDirtyLists } from './flush-run.ts'
@@ -68,16 +69,8 @@ function writeFiles(
   const folder = context.folderOf(topic, queueId)
   disk.makeFolder(folder)
   for (let at = 0; at < bytes.length; at += size) {
-    const file = disk.open(context.pathOf(topic, queueId, firstFile + at / size), {
-      create: true,
-      size,
-    })
-    try {
-      file.writeNow(bytes.subarray(at, at + size), 0)
-      file.syncNow()
-    } finally {
-      file.close()
-    }
+    const path = context.pathOf(topic, queueId, firstFile + at / size)
+    writeAt(disk, path, 0, bytes.subarray(at, at + size), { create: true, size })
   }
   for (const path of [folder, folderOf(folder), options.folder, folderOf(options.folder)])
     disk.syncDirectory(path)

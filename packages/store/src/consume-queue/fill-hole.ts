@@ -1,4 +1,5 @@
 import { writeInt32, writeInt64 } from '@apogee/base'
+import { writeAt } from '../file-access.ts'
 import { isRebuilding } from './block-check.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import { extendBack } from './extend-back.ts'
@@ -60,12 +61,7 @@ function isFiller(queue: ConsumeQueue, queueOffset: number): boolean {
 function writeUnit(queue: ConsumeQueue, queueOffset: number, bytes: Buffer): void {
   const { context, queueId, topic } = queue
   const file = context.fileOf(queueOffset)
-  const disk = context.disk.open(context.pathOf(topic, queueId, file))
-  try {
-    disk.writeNow(bytes, (queueOffset - file * context.unitsPerFile) * UNIT_SIZE)
-    disk.syncNow()
-  } finally {
-    disk.close()
-  }
+  const position = (queueOffset - file * context.unitsPerFile) * UNIT_SIZE
+  writeAt(context.disk, context.pathOf(topic, queueId, file), position, bytes)
   context.forgetBlocks(queue.serial, queueOffset)
 }

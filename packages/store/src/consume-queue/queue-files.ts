@@ -1,5 +1,6 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import type { DiskError, DiskFile } from '@apogee/env'
+import { closing } from '../file-access.ts'
 import { otherSize } from './check-file-size.ts'
 import { FILLER_SIZE, fileOfName, isFileName, isUnit, UNIT_SIZE } from './layout.ts'
 import type { QueueContext } from './queue-context.ts'
@@ -243,12 +244,7 @@ function withFile<T>(
   file: number,
   use: (handle: DiskFile) => T,
 ): T {
-  const handle = context.disk.open(context.pathOf(topic, queueId, file))
-  try {
-    return use(handle)
-  } finally {
-    handle.close()
-  }
+  return closing(context.disk.open(context.pathOf(topic, queueId, file)), use)
 }
 
 function isZero(bytes: Uint8Array, from: number, to: number): boolean {

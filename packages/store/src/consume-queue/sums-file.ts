@@ -1,5 +1,6 @@
 import { asPromise, type Clock, type Disk, type DiskChange, TimeSlices } from '@apogee/env'
 import { isBadPlace } from '../bad-place.ts'
+import { readAt } from '../file-access.ts'
 import { folderOf, folderSync } from '../folders.ts'
 import { applyFrame, EntryWriter, framesOf } from './sums-format.ts'
 import type { SumsTable } from './sums-table.ts'
@@ -158,13 +159,7 @@ export class SumsFile {
 
   private readNow(): Buffer {
     try {
-      const file = this.deps.disk.open(this.path, { readOnly: true })
-      try {
-        const bytes = Buffer.allocUnsafe(file.size())
-        return bytes.subarray(0, file.readNow(bytes, 0, bytes.length, 0))
-      } finally {
-        file.close()
-      }
+      return readAt(this.deps.disk, this.path, 0)
     } catch (error) {
       if (isBadPlace(error)) return Buffer.alloc(0)
       throw error

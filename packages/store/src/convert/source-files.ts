@@ -1,6 +1,7 @@
 import { ApogeeError } from '@apogee/base'
 import type { Disk, DiskError, DiskFile } from '@apogee/env'
 import { isFileName } from '../consume-queue/layout.ts'
+import { closing } from '../file-access.ts'
 import { type Conversion, OVERTAKEN, StartOver } from './conversion.ts'
 
 export type SourceFile = Readonly<{ path: string; start: number; isDLedger: boolean }>
@@ -15,15 +16,11 @@ export function lackOfMessages(topic: string, queueId: number): ApogeeError {
 
 /** Opens a file read-only. Returns null if it is missing, because a running broker can delete it at any time. */
 export function withFile<T>(disk: Disk, path: string, read: (file: DiskFile) => T): T | null {
-  let file: DiskFile | undefined
   try {
-    file = disk.open(path, { readOnly: true })
-    return read(file)
+    return closing(disk.open(path, { readOnly: true }), read)
   } catch (error) {
     if ((error as DiskError).code === 'ENOENT') return null
     throw error
-  } finally {
-    file?.close()
   }
 }
 

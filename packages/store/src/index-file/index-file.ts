@@ -1,5 +1,6 @@
 import { assert, readInt32, readInt64 } from '@apogee/base'
 import type { Disk, DiskFile } from '@apogee/env'
+import { writeAt } from '../file-access.ts'
 import { type EntrySum, sumOfEntries } from './index-sums.ts'
 import { ENTRY_SIZE, entryPosition, HEADER_SIZE, IndexHeader, type IndexSizes } from './layout.ts'
 import { RecentEntries } from './recent-entries.ts'
@@ -193,14 +194,8 @@ export class IndexFile {
   writeHeaderNow(): void {
     const bytes = Buffer.alloc(HEADER_SIZE)
     this.header.write(bytes)
-    const handle = this.disk.open(this.path)
-    try {
-      handle.writeNow(bytes, 0)
-      handle.syncNow()
-      this.syncedHeader = bytes
-    } finally {
-      handle.close()
-    }
+    writeAt(this.disk, this.path, 0, bytes)
+    this.syncedHeader = bytes
   }
 
   loadPage(page: number): void {

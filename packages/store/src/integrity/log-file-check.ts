@@ -3,6 +3,7 @@ import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { type LogFiles, notInLog } from '../commit-log/log-files.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import type { DamageReport } from '../damage-report.ts'
+import { COPY_BYTES, closing, copyRange, copyRangeNow } from '../file-access.ts'
 import { folderSync } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import type { LogReader } from '../read/log-reader.ts'
@@ -24,7 +25,6 @@ import type { StoreLogger } from '../store-logger.ts'
 const SIZES_PER_CHECK = 32
 /** Only records with padded properties end with so many zeros. */
 const PROBE_BYTES = 64
-const COPY_BYTES = 1 << 20
 const IDLE_POLL_MS = 5
 /** How long the damage report lists lost files after the log has dropped them. */
 const DROPPED_LISTED_MS = 3_600_000
@@ -200,11 +200,7 @@ export class LogFileCheck {
       if (ends.size === 1 && modifiedMs === this.probedMs) continue
       this.probedMs = modifiedMs
       const file = disk.open(files.pathOf(start), { readOnly: true })
-      try {
-        if (!endsInZeros(file, end - start)) continue
-      } finally {
-        file.close()
-      }
+      if (!closing(file, () => endsInZeros(file, end - start))) continue
       const handle = files.handleOf(start)
       if (handle !== null && !endsInZeros(handle, end - start)) {
         this.run(start, () => this.restore(start, handle))
@@ -252,18 +248,11 @@ export class LogFileCheck {
     const whole = { kind: 'log_file', file: files.pathOf(start) } as const
     const path = `${files.folder}/${TEMPORARY_PREFIX}${start}`
     const end = (): number => Math.min(files.fileSize, commitLog.written - start)
-    const bytes = Buffer.allocUnsafeSlow(Math.min(COPY_BYTES, files.fileSize))
     damage.found(whole)
     const copy = disk.open(path, { create: true, size: files.fileSize })
     let at = 0
     const copyRestNow = (): void => {
-      while (at < end()) {
-        const length = Math.min(bytes.length, end() - at)
-        bytes.fill(0, handle.readNow(bytes, 0, length, at), length)
-        copy.writeNow(bytes.subarray(0, length), at)
-        at += length
-      }
-      copy.syncNow()
+      copyRangeNow(handle, copy, at, end())
       if (disk.exists(whole.file)) setAside(this.deps, this.deps, [start])
       disk.rename(path, whole.file)
       disk.syncDirectory(files.folder)
@@ -271,12 +260,10 @@ export class LogFileCheck {
     }
     files.hold(handle)
     try {
-      while (end() - at > bytes.length) {
-        const read = await asPromise<number>((done) =>
-          handle.read(bytes, 0, bytes.length, at, done, 'background'),
-        )
-        await asPromise((done) => copy.write([bytes.fill(0, read)], at, done))
-        at += bytes.length
+      while (end() - at > COPY_BYTES) {
+        const to = end()
+        await copyRange(handle, copy, { from: at, to })
+        at = to
       }
       await asPromise((done) => copy.sync(done))
       await this.betweenWrites(() => {

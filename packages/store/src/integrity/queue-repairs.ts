@@ -4,6 +4,7 @@ import { type BlockPlace, readBlock } from '../consume-queue/block-cache.ts'
 import { isBlockIntact, sumOfBlock } from '../consume-queue/block-check.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { Damage, DamageReport } from '../damage-report.ts'
+import { writeAt } from '../file-access.ts'
 import { folderOf } from '../folders.ts'
 import type { LogScan } from '../read/log-scan.ts'
 import { ReadFor } from '../schedule/read-owner.ts'
@@ -167,13 +168,7 @@ function replaceBlock(queue: ConsumeQueue, place: BlockPlace, bytes: Buffer): vo
   const { context } = queue
   const { disk, options } = context
   const isNew = !disk.exists(place.path)
-  const file = disk.open(place.path, { create: true, size: options.fileSize })
-  try {
-    file.writeNow(bytes, place.position)
-    file.syncNow()
-  } finally {
-    file.close()
-  }
+  writeAt(disk, place.path, place.position, bytes, { create: true, size: options.fileSize })
   if (isNew) {
     const folder = folderOf(place.path)
     for (const path of [folder, folderOf(folder), options.folder]) disk.syncDirectory(path)

@@ -1,15 +1,14 @@
 import { ApogeeError } from '@apogee/base'
-import { asPromise, type Disk, type DiskFile } from '@apogee/env'
+import { asPromise, type Disk } from '@apogee/env'
 import type { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { below } from '../checkpoint/log-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { SUMS_FILE } from '../consume-queue/sums-file.ts'
+import { copyRange } from '../file-access.ts'
 import { folderOf, removeTree } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { storeTimeNow } from '../recovery/verify-record.ts'
 import { createStoredParts, lockStore, type StoreDeps, type StoredParts } from './store-parts.ts'
-
-const COPY_BYTES = 1 << 20
 
 /** The part of a log to cut off, and the file that keeps it. */
 export interface LogTruncation {
@@ -120,16 +119,11 @@ async function backUpTail(disk: Disk, files: LogFiles, cut: LogTruncation): Prom
   const kept = disk.open(cut.keep, { create: true })
   try {
     kept.truncate(0)
-    const buffer = Buffer.allocUnsafeSlow(Math.min(COPY_BYTES, files.fileSize))
     const end = Math.min(cut.end, files.endOffset)
-    for (let at = cut.at; at < end; ) {
-      const fileEnd = files.startOf(at) + files.fileSize
-      const length = Math.min(buffer.length, end - at, fileEnd - at)
-      const read = await readSome(files.readable(at)!, buffer, length, at - files.startOf(at))
-      // A crash can leave the last file short; the missing bytes count as zeros.
-      const bytes = buffer.subarray(0, length).fill(0, read)
-      await asPromise((done) => kept.write([bytes], at - cut.at, done))
-      at += length
+    for (let at = cut.at; at < end; at = files.startOf(at) + files.fileSize) {
+      const start = files.startOf(at)
+      const to = Math.min(end - start, files.fileSize)
+      await copyRange(files.readable(at)!, kept, { from: at - start, to, shift: start - cut.at })
     }
     await asPromise((done) => kept.sync(done))
   } finally {
@@ -137,10 +131,6 @@ async function backUpTail(disk: Disk, files: LogFiles, cut: LogTruncation): Prom
   }
   disk.syncDirectory(folder)
   disk.syncDirectory(folderOf(folder))
-}
-
-function readSome(file: DiskFile, into: Buffer, length: number, position: number): Promise<number> {
-  return asPromise((done) => file.read(into, 0, length, position, done))
 }
 
 /**

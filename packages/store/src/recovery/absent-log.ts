@@ -2,12 +2,13 @@
 // deleted it or restored a backup.
 
 import { readInt64 } from '@apogee/base'
-import { applyNow, type Disk } from '@apogee/env'
+import { applyNow, type Disk, type DiskFile } from '@apogee/env'
 import { isBadPlace } from '../bad-place.ts'
 import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
 import { logFileName, logFileStarts } from '../commit-log/log-files.ts'
 import { isFileName, isUnit, queueOfName, UNIT_SIZE } from '../consume-queue/layout.ts'
 import { topicFolders } from '../consume-queue/topic-names.ts'
+import { closing } from '../file-access.ts'
 import { folderSync } from '../folders.ts'
 import { lacksEnd } from './incomplete-copy.ts'
 import { folderOfLog, type LogFileDamage, type LogLayout, type LossDeps } from './missing-files.ts'
@@ -72,24 +73,20 @@ function* lastPlaces(disk: Disk, folder: string): Generator<number> {
     for (const id of disk.list(`${folder}/${topic}`).filter((name) => queueOfName(name) >= 0)) {
       const queue = `${folder}/${topic}/${id}`
       for (const name of disk.list(queue).filter(isFileName).slice(-2))
-        yield lastPlaceOf(disk, `${queue}/${name}`)
+        yield closing(disk.open(`${queue}/${name}`, { readOnly: true }), lastPlaceOf)
     }
   }
 }
 
 /** Returns −1 for a file without entries. */
-function lastPlaceOf(disk: Disk, path: string): number {
-  const [file, unit] = [disk.open(path, { readOnly: true }), Buffer.alloc(UNIT_SIZE)]
-  try {
-    let [place, low, high] = [-1, 0, Math.floor(file.size() / UNIT_SIZE)]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      file.readNow(unit, 0, UNIT_SIZE, middle * UNIT_SIZE)
-      if (isUnit(unit, 0)) [place, low] = [readInt64(unit, 0), middle + 1]
-      else high = middle
-    }
-    return place
-  } finally {
-    file.close()
+function lastPlaceOf(file: DiskFile): number {
+  const unit = Buffer.alloc(UNIT_SIZE)
+  let [place, low, high] = [-1, 0, Math.floor(file.size() / UNIT_SIZE)]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    file.readNow(unit, 0, UNIT_SIZE, middle * UNIT_SIZE)
+    if (isUnit(unit, 0)) [place, low] = [readInt64(unit, 0), middle + 1]
+    else high = middle
   }
+  return place
 }

@@ -8,6 +8,7 @@ import {
 } from '../checkpoint/apogee-checkpoint.ts'
 import { logFileName, logFileStarts } from '../commit-log/log-files.ts'
 import { headsIn } from '../commit-log/record-heads.ts'
+import { closing, readAt } from '../file-access.ts'
 import { folderSync } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import type { StoreLogger } from '../store-logger.ts'
@@ -81,7 +82,7 @@ export function recreateLogFiles(
   const before = damaged.filter(({ start }) => start < first && first <= last)
   const size = layout.commitLogFileSize
   for (const { file, flaw, start } of [...before.toReversed(), ...damaged.slice(before.length)]) {
-    if (flaw === 'truncated') extendNow(disk, file, size)
+    if (flaw === 'truncated') closing(disk.open(file, { size }), (extended) => extended.syncNow())
     else {
       const path = `${folderOfLog(layout)}/${TEMPORARY_PREFIX}${start}`
       applyNow(disk, [
@@ -109,15 +110,6 @@ export function logDamagedFiles(log: StoreLogger, damaged: readonly LogFileDamag
       { event: 'log_file_truncated', file, from, to },
       'A commit log file has lost its end; the messages there are unavailable until a replica provides a copy',
     )
-  }
-}
-
-function extendNow(disk: Disk, path: string, size: number): void {
-  const file = disk.open(path, { size })
-  try {
-    file.syncNow()
-  } finally {
-    file.close()
   }
 }
 
@@ -168,15 +160,10 @@ function damagedFiles(
 /** Returns the log offset of the last record that begins in a file of `size` bytes; `start` if none is found. */
 function lastRecordOf(disk: Disk, path: string, start: number, size: number): number {
   const position = Math.max(0, size - SEARCH_BYTES)
-  const bytes = Buffer.alloc(size - position)
-  const file = disk.open(path, { readOnly: true })
   try {
-    file.readNow(bytes, 0, bytes.length, position)
+    return headsIn(readAt(disk, path, position), start + position).at(-1) ?? start
   } catch (error) {
     if (isBadPlace(error)) return start
     throw error
-  } finally {
-    file.close()
   }
-  return headsIn(bytes, start + position).at(-1) ?? start
 }
