@@ -204,6 +204,7 @@ export class NameServer {
       keepSettings: this.deps.keepConfig ?? ((changes) => this.settingsFile.save(changes)),
       saveRoster: () => this.saveRoster(),
       isExternal: (connection) => this.external?.connections.has(connection) === true,
+      rejectedTables: () => this.checksums?.kept.rejected ?? [],
       upMs: () => this.deps.env.clock.monotonicMs() - this.startedMs,
       clock: this.deps.env.clock,
       log: this.deps.log,

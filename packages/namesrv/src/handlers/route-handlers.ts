@@ -67,6 +67,9 @@ function getClusterInfo(
   if (header.withAbsent === true) {
     info.absentBrokers = routes.table.roster.absent(header.topic)
     info.knownBrokers = routes.table.roster.known
+    // This request needs no permission, so it reveals no directory.
+    const names = services.rejectedTables().map((path) => path.slice(path.lastIndexOf('/') + 1))
+    if (names.length > 0) info.rejectedTables = names
   }
   return success(encodeBody(ClusterInfo, info))
 }

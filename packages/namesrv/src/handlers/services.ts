@@ -38,6 +38,8 @@ export interface NamesrvServices {
   isExternal(connection: Connection): boolean
   /** Milliseconds since the start of the NameServer. */
   upMs(): number
+  /** The paths of the edited files that the NameServer has replaced and kept. */
+  rejectedTables(): string[]
   readonly clock: Clock
   readonly log: Logger
 }

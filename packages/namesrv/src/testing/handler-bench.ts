@@ -82,6 +82,7 @@ export class HandlerBench {
       },
       saveRoster: async () => this.keepProblem === null,
       isExternal: () => false,
+      rejectedTables: () => [],
       upMs: () => this.nowMs,
       clock,
       log,

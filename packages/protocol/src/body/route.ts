@@ -135,6 +135,8 @@ export interface ClusterInfo {
   absentBrokers?: Map<string, string> | undefined
   /** Apogee only, for a request with `withAbsent`. */
   knownBrokers?: Map<string, KnownBroker> | undefined
+  /** Apogee only, for a request with `withAbsent`: the names of the NameServer's `*.rejected` files, if any. */
+  rejectedTables?: string[] | undefined
   /** Apogee only, for a request with `withAddresses`. */
   addresses?: ClusterAddresses | undefined
 }
@@ -143,6 +145,7 @@ export const ClusterInfo: BodyCodec<ClusterInfo> = record<ClusterInfo>({
   clusterAddrTable: mapOf(list(text())),
   absentBrokers: optional(mapOf(text())),
   knownBrokers: optional(KnownBrokers),
+  rejectedTables: optional(list(text())),
   addresses: optional(ClusterAddresses),
 })
 

@@ -10,6 +10,7 @@ import {
   isReadable,
   isWriteable,
   KVTable,
+  REJECTED_TABLES_KEY,
   RequestCode,
   type TopicRouteData,
 } from '@apogee/protocol'
@@ -72,6 +73,8 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   const checks = answers.map(({ check }) => check)
   if (checks.some(({ id }) => id === 'proxy-address')) return [...checks, clusterBehindProxy()]
   const infos = answers.flatMap(({ address, info }) => (info === null ? [] : [{ address, info }]))
+  for (const { address, info } of infos)
+    checks.push(...checkRejectedTables(address, info.rejectedTables?.join(', ')))
   const agree = checkAgreement(infos)
   if (agree !== null) checks.push(agree)
   if (infos.length === 0) return checks
@@ -303,7 +306,7 @@ async function examineBroker(deps: ExamineDeps, broker: AddressedBroker): Promis
   const config = await configOf(deps, address)
   checks.push(checkClock(target, runtime, (beganMs + endedMs) / 2, (endedMs - beganMs) / 2))
   checks.push(checkDisk(target, runtime, config), ...(await examineRetention(deps, broker)))
-  checks.push(...checkRejectedTables(target, runtime))
+  checks.push(...checkRejectedTables(target, runtime.get(REJECTED_TABLES_KEY)))
   checks.push(...checkDamage(target, runtime), ...checkScrub(broker, runtime))
   checks.push(...checkLoad(target, runtime), ...checkClientIds(target, runtime))
   if (isApogee(runtime)) checks.push(...checkUnsupportedSettings({ ...broker, config }))

@@ -1,6 +1,7 @@
 import { deepEqual, doesNotMatch, equal, match, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { credentialsFor, SECURED } from '@apogee/broker/testing'
+import { applyNow } from '@apogee/env'
 import { DAMAGE_SUMMARY_KEY } from '@apogee/protocol'
 import { AdminWorld, BROKER_1, NAMESRV } from '../../testing/admin-world.ts'
 import type { Check } from './check.ts'
@@ -210,5 +211,22 @@ test('doctor names an edit that a save has replaced, also after a restart, until
   await master.start()
   deepEqual(linesOf(await checksOf(world, 'damage')), expected)
   master.simHost.disk.remove(`${path}.rejected`)
+  deepEqual(await checksOf(world, 'damage'), [])
+})
+
+test("doctor names a NameServer's replaced edit until it is deleted", async () => {
+  const world = new AdminWorld(8)
+  await world.startNameServer()
+  const { disk } = world.world.host(NAMESRV.split(':')[0]!)
+  const path = '/namesrv/kvConfig.json'
+  applyNow(disk, [{ kind: 'replace', path, chunks: [Buffer.from('{"configTable":{}}')] }])
+  await world.settle(world.admin.namesrv.putKv('namespace', 'key', 'value'))
+  const checks = await checksOf(world, 'damage')
+  deepEqual(
+    checks.map(({ target }) => target),
+    [NAMESRV],
+  )
+  match(checks[0]!.message, /kept them as kvConfig.json.rejected$/)
+  disk.remove(`${path}.rejected`)
   deepEqual(await checksOf(world, 'damage'), [])
 })

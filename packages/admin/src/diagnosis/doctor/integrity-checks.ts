@@ -1,11 +1,5 @@
 // Checks the scrub of a broker, and the damage that the broker has found in its files.
-import {
-  type DamagedPlace,
-  type DamageSummary,
-  type LostRange,
-  REJECTED_TABLES_KEY,
-  type UnrepairedDamage,
-} from '@apogee/protocol'
+import type { DamagedPlace, DamageSummary, LostRange, UnrepairedDamage } from '@apogee/protocol'
 import { damageOf, scrubOf } from '../../operations/integrity-status.ts'
 import { runtimeNumber } from '../../operations/runtime-values.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
@@ -63,8 +57,7 @@ export function checkDamage(target: string, runtime: RuntimeInfo): Check[] {
   ]
 }
 
-export function checkRejectedTables(target: string, runtime: RuntimeInfo): Check[] {
-  const files = runtime.get(REJECTED_TABLES_KEY)
+export function checkRejectedTables(target: string, files: string | undefined): Check[] {
   if (files === undefined) return []
   const text = `has replaced tables that may have been edited or restored, and kept them as ${files}`
   const hint = 'repeat any missing changes with the admin commands, and delete these files'
