@@ -13,7 +13,7 @@ export class Removals {
   private waiting: (() => void)[] | null = null
 
   /** Runs before each removal, which waits for `then` and fails with its error. */
-  prepare: (then: Done) => void = (then) => then(null)
+  prepare: (path: string, then: Done) => void = (_path, then) => then(null)
 
   constructor(disk: Disk, failed: Removals['failed']) {
     this.disk = disk
@@ -52,7 +52,9 @@ export class Removals {
           ended(error)
           this.next(paths, failedFolders)
         }
-        this.prepare((error) => (error === null ? this.disk.apply(changes, done) : done(error)))
+        this.prepare(path, (error) =>
+          error === null ? this.disk.apply(changes, done) : done(error),
+        )
         return
       } catch (error) {
         ended(error as DiskError)

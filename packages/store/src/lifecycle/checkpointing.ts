@@ -65,7 +65,7 @@ export class Checkpointing {
   }
 
   /** See MaintenanceDeps. */
-  readonly saveLogStart = (done: Done): void => {
+  readonly saveLogStart = (end: number, done: Done): void => {
     const { queues, sumsFile } = this.stored
     const start = this.logStart()
     if (start === this.savedStart) return done(null)
@@ -85,11 +85,25 @@ export class Checkpointing {
     }
     void this.saveSoon().then((isSaved) => {
       const { failure } = this
-      const hasEnds = sumsFile.savedThrough >= start && (isSaved || queues.syncedThrough >= start)
-      if (isSaved && hasEnds) this.savedStart = start
-      // Only the deletion can make room on a full device.
-      done(hasEnds || failure === null || isNoSpace(failure) ? null : failure)
+      const savedThrough = Math.min(
+        sumsFile.savedThrough,
+        isSaved ? Infinity : queues.syncedThrough,
+      )
+      if (isSaved && savedThrough >= start) this.savedStart = start
+      if (savedThrough >= start || failure === null) return done(null)
+      // Only a deletion can make room on a full device, so every file goes that recovery does not need.
+      done(isNoSpace(failure) && this.areEndsRecoverable(savedThrough, end) ? null : failure)
     })
+  }
+
+  /** Whether each queue ends below `savedThrough`, or with a synced record at or above `logStart`. */
+  private areEndsRecoverable(savedThrough: number, logStart: number): boolean {
+    if (savedThrough >= logStart) return true
+    for (const { placeMax } of this.stored.queues.sums.all()) {
+      const isInLog = logStart <= placeMax && placeMax < this.log.flushed
+      if (placeMax >= savedThrough && !isInLog) return false
+    }
+    return true
   }
 
   private enqueue(task: () => Promise<void>): Promise<boolean> {

@@ -58,8 +58,8 @@ interface MaintenanceDeps {
   agesFile: ConfigFile
   /** Syncs the derived data, writes the checkpoints, and calls back. */
   checkpoint: (done: () => void) => void
-  /** Saves the start of the log if it has moved. Fails only if a deletion could lose the end of a queue. */
-  saveLogStart: (done: Done) => void
+  /** Saves the start of the log if it has moved. Fails only if a deletion up to `end` could lose the end of a queue. */
+  saveLogStart: (end: number, done: Done) => void
   /** Called when old log files were removed or space came back, so that replication can continue. */
   progress: () => void
 }
@@ -212,12 +212,13 @@ export class Maintenance {
   }
 
   /** Waits for a turn at the disk, but not for ever: its reads may hang while the removal would free space. */
-  private readonly prepareRemoval = (then: Done): void => {
-    const { reads, saveLogStart } = this.deps
+  private readonly prepareRemoval = (path: string, then: Done): void => {
+    const { files, reads, saveLogStart } = this.deps
+    const end = Number(path.slice(files.folder.length + 1)) + files.fileSize
     const start = (): void => {
       reads.charge(ReadFor.retention, REMOVAL_BYTES)
       // Without this record, the next start would take the deleted files for lost ones.
-      saveLogStart(then)
+      saveLogStart(end, then)
     }
     reads.run(ReadFor.retention, start, start)
   }
