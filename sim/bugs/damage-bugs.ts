@@ -24,6 +24,16 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     replace: 'return []',
   },
   {
+    name: 'crashed-store-starts-without-log',
+    simulator: 'damage:operator',
+    seed: 10,
+    rule: /reuses the offset/,
+    what: 'a crashed single master starts without its log, and reuses queue offsets',
+    file: `${STORE}/lifecycle/open-store.ts`,
+    find: 'if (refusal !== null) throw refusal',
+    replace: '',
+  },
+  {
     name: 'queue-entries-are-trusted',
     simulator: 'damage',
     seed: 5,

@@ -54,7 +54,7 @@ export class Operator {
     }
   }
 
-  /** The remedy for STORE_COPY_INCOMPLETE. */
+  /** The remedy for STORE_COPY_INCOMPLETE and STORE_LOG_MISSING. */
   emptyAbortFile(): void {
     this.write(`${this.root}/abort`, Buffer.alloc(0))
   }

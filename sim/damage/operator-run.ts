@@ -18,6 +18,8 @@ import type { Topology } from './site.ts'
 /** The scrub has made a pass, and repairs have ended, within this time. */
 const SCRUBBED_MS = 12_000
 const TOPOLOGIES = ['single', 'single', 'pair', 'single', 'raft'] as const
+/** A crash followed by a late mount is common in practice, but rare among random subsets. */
+const LATE_MOUNT_EVERY = 10
 const LOG_ENTRIES = ['commitlog', 'commitlog', 'commitlog', OLDEST_LOG_FILE, NEWEST_LOG_FILE]
 const FOLDERS = ['consumequeue', 'index', 'config']
 const OTHERS = [
@@ -53,7 +55,7 @@ export function drawPlan(seed: number): Plan {
     kind: prng.chance(0.85) ? usual : pick(ACTION_KINDS),
     entry,
   })
-  return {
+  const plan: Plan = {
     seed,
     topology,
     victim: topology === 'single' ? 0 : prng.below(2),
@@ -62,6 +64,9 @@ export function drawPlan(seed: number): Plan {
     waitMs: 20_000,
     actions: entries.map(actionOn),
   }
+  if (seed % LATE_MOUNT_EVERY !== 0) return plan
+  const actions = [{ kind: 'hide', entry: pick(LOG_ENTRIES) }] as const
+  return { ...plan, actions, kills: [true, plan.kills[1]] }
 }
 
 export async function runPlan(plan: Plan, onLine?: (line: string) => void): Promise<Outcome> {

@@ -1,7 +1,7 @@
 // Fills a store, runs the broker while an operator has replaced some of its entries, puts them back, and reads everything.
 import { Breach } from '@apogee/base/testing/breach'
 import { sleep } from '@apogee/env'
-import { type Finding, type Ledger, STREAM_KINDS } from './ledger.ts'
+import { type Finding, type Ledger, type Sent, STREAM_KINDS } from './ledger.ts'
 import { Observer } from './observer.ts'
 import {
   type Action,
@@ -18,6 +18,9 @@ import { COMMITTER, FILLER, Workload } from './workload.ts'
 
 /** Brokers save their tables and move their checkpoints within this time. */
 const SAVED_MS = 2500
+const PLAIN = { topic: 'plain', kind: 'plain' } as const
+/** The entries from which a broker knows where a missing log and its queues have ended. */
+const WITNESSES = ['consumequeue', 'checkpoint', 'apogee.checkpoint', 'apogee.queues', 'lock']
 
 export interface Sequence {
   readonly actions: readonly Action[]
@@ -54,12 +57,13 @@ export class OperatorSequence {
   async run(): Promise<Finding[]> {
     const { sequence, site, trial } = this
     const backedUp = await this.fill()
-    await this.stop(sequence.kills[0])
+    // No checkpoint covers this message at a kill.
+    await this.stop(sequence.kills[0], () => this.send())
     for (const action of sequence.actions) site.operator.perform(action)
     await (site.runOther?.() ?? this.runInBetween(backedUp))
     site.operator.putBack()
     this.allowLoweredTables()
-    await this.start()
+    await this.start(true)
     if (site.victim.refusal !== null) throw new Breach(`refused: ${site.victim.refusal.message}`)
     await trial.leadInTurn()
     await trial.checkKeys()
@@ -74,15 +78,11 @@ export class OperatorSequence {
 
   /** A start on an older log, or without the log and a current checkpoint, fits the tables to a shorter log. */
   private allowLoweredTables(): void {
-    const { sent, tables } = this.trial.ledger
-    // An acknowledgment may have been missing in between.
-    for (const message of sent)
-      if (message.topic === 'pop' && message.delivery === 'never') message.delivery = 'possible'
-    const witnesses = ['consumequeue', 'checkpoint', 'apogee.checkpoint', 'apogee.queues', 'lock']
+    const { tables } = this.trial.ledger
     const mayForgetEnd =
       this.site.runOther !== undefined ||
       this.sequence.kills[0] ||
-      witnesses.some((one) => this.kindOf(one))
+      WITNESSES.some((one) => this.kindOf(one))
     if (!this.replacesLogEnd || !mayForgetEnd || this.kindOf('config') !== undefined) return
     // The deletion of the topic is repeated, which keeps its later messages but not its settings.
     tables.delete('topic recreated')
@@ -109,19 +109,35 @@ export class OperatorSequence {
 
   private async runInBetween(backedUp: Ledger): Promise<void> {
     const { sequence, site, trial } = this
-    const { ledger, session } = trial
-    await this.start()
+    await this.start(!sequence.sends)
     if (site.victim.refusal === null) {
-      const master = await session.leader()
+      await trial.session.leader()
       if (site.topology === 'single') await this.checkInBetween(backedUp)
       const hasTopic = this.kindOf('config') !== 'hide'
       for (let count = 0; sequence.sends && hasTopic && count < 2; count++) {
-        const workload = new Workload(session, ledger, master)
-        const { message } = await workload.send({ topic: 'plain', kind: 'plain' })
+        const message = await this.send()
+        this.checkOffset(message)
         if (this.replacesLogEnd) message.delivery = 'possible'
       }
     } else if (site.victim.refusal.code === null) throw new Breach(site.victim.refusal.message)
     await this.stop(sequence.kills[1])
+  }
+
+  private async send(): Promise<Sent> {
+    const { ledger, session } = this.trial
+    const { message } = await new Workload(session, ledger, await session.leader()).send(PLAIN)
+    return message
+  }
+
+  /** Queue offsets do not go back while only files of the log are hidden. */
+  private checkOffset({ name, queueOffset, topic }: Sent): void {
+    const { findings, ledger } = this.trial
+    const isRestore = this.sequence.actions.some(({ kind }) => kind === 'restore')
+    if (isRestore || [...WITNESSES, 'abort'].some((one) => this.kindOf(one))) return
+    const previous = ledger.sent.filter((one) => one.topic === topic).at(-2)!
+    if (queueOffset > previous.queueOffset) return
+    const text = `in between, ${name} reuses the offset ${queueOffset}`
+    findings.push({ kind: 'changed', member: this.site.victim.name, text })
   }
 
   /** If the log and the tables are from the same time, the broker serves them, whatever the other entries say. */
@@ -148,8 +164,8 @@ export class OperatorSequence {
     findings.push(...found.map((one) => ({ ...one, text: `in between, ${one.text}` })))
   }
 
-  /** Starts all members, and follows the remedy if the victim refuses a copy. */
-  private async start(): Promise<void> {
+  /** Starts all members, and follows the remedy if the victim refuses a copy, or with `acceptsLoss`, a missing log. */
+  private async start(acceptsLoss: boolean): Promise<void> {
     const { site, trial } = this
     const { victim } = site
     const attempt = async (): Promise<Member['refusal']> => {
@@ -160,15 +176,17 @@ export class OperatorSequence {
       )
       return victim.refusal
     }
-    if ((await attempt())?.code !== 'STORE_COPY_INCOMPLETE') return
+    const code = (await attempt())?.code
+    if (code !== 'STORE_COPY_INCOMPLETE' && !(acceptsLoss && code === 'STORE_LOG_MISSING')) return
     site.operator.emptyAbortFile()
     await attempt()
   }
 
   /** Collects no reports, because a loss that is named in between must not excuse a missing message afterwards. */
-  private async stop(kills: boolean): Promise<void> {
+  private async stop(kills: boolean, lastStep?: () => Promise<unknown>): Promise<void> {
     const { env, kill, members } = this.site
     await sleep(env.clock, SAVED_MS)
+    await lastStep?.()
     if (kills) await kill()
     for (const member of members) await member.stop()
   }

@@ -180,11 +180,15 @@ export class Workload {
   /** Sends four messages, receives up to three, and acknowledges one of those. */
   private async leaveInFlight(stream: Stream, waitMs: number): Promise<void> {
     for (let count = 0; count < 4; count++) await this.send(stream)
+    const { clock } = this.session.site.env
+    const visibleMs = clock.monotonicMs() + waitMs
     const [first] = await this.pop(stream, 3, waitMs)
     if (first === undefined) throw new Breach(`POP returns no message of ${stream.topic}`)
     await this.acknowledge(stream, first)
     const content = contentOf(first.message)
-    this.ledger.sent.find((one) => one.content === content)!.delivery = 'never'
+    // On a busy machine, the acknowledgment can come too late.
+    const delivery = clock.monotonicMs() < visibleMs ? 'never' : 'possible'
+    this.ledger.sent.find((one) => one.content === content)!.delivery = delivery
   }
 
   async pop(stream: Stream, maxMsgNums: number, invisibleTime: number): Promise<Popped[]> {

@@ -5,7 +5,7 @@ import { UNIT_SIZE } from '../consume-queue/layout.ts'
 import type { SumsTable } from '../consume-queue/sums-table.ts'
 import { checkRestoreEnded } from '../lifecycle/restored-store.ts'
 import { messageStoreDefaults } from '../options.ts'
-import { isRestored } from '../recovery/absent-log.ts'
+import { isRestored, missingEndError } from '../recovery/absent-log.ts'
 import { findDamagedLogFiles } from '../recovery/missing-files.ts'
 import { StoppedLog } from '../recovery/stopped-log.ts'
 import { checkIndex, type IndexCheckJob } from './check-index.ts'
@@ -96,6 +96,9 @@ async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreChe
   const files = { root, commitLogFolder: log.folder, commitLogFileSize: log.fileSize }
   const isOlder = !disk.exists(`${root}/raft`) && isRestored(disk, files)
   const last = readLastRun(disk, root, log, isOlder)
+  const refusal = isOlder ? null : missingEndError(disk, files)
+  if (refusal !== null)
+    findings.note(`a broker without replicas does not start: ${refusal.message}`)
   const sums = readSums(disk, root, last, findings)
   const layout = layoutOf(job, listed, sums)
   const queues = new QueueCheck({ layout, log, last, ranges, findings, topics, sums }, listed)

@@ -123,7 +123,7 @@ export class AbortFile {
     return readAt(this.disk, this.path, 0, SIZE_MAX).toString('latin1')
   }
 
-  /** Returns when the store was created, or an Apache broker last started on it, ms. */
+  /** Returns when the file `lock` was last written, ms; see lock-mark.ts. */
   private lockTime(): number {
     return Math.floor(this.disk.stat(`${this.root}/lock`)?.modifiedMs ?? 0)
   }

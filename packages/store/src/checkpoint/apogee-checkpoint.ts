@@ -69,16 +69,6 @@ export function readCheckpoints(
   return { checkpoint, sidecar, own: sidecar.load(checkpoint) }
 }
 
-/**
- * Whether Apache's broker was the last to run, which the checkpoints do not show if it stored no message. Only that broker
- * writes to the file `lock`, at each start.
- */
-export function hasApacheRun(disk: Disk, root: string): boolean {
-  const lock = disk.stat(`${root}/lock`)
-  const savedMs = disk.stat(`${root}/apogee.checkpoint`)?.modifiedMs ?? 0
-  return lock !== null && lock.size > 0 && lock.modifiedMs >= savedMs
-}
-
 export class ApogeeCheckpoint {
   private readonly file: SmallFile
   private sequence = 0

@@ -1,4 +1,5 @@
-import { type ApogeeCheckpointValues, hasApacheRun } from '../checkpoint/apogee-checkpoint.ts'
+import type { ApogeeCheckpointValues } from '../checkpoint/apogee-checkpoint.ts'
+import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { checkFileSize } from '../consume-queue/check-file-size.ts'
 import type { QueueSums } from '../consume-queue/queue-sums.ts'
 import type { RecoveryPlan } from '../recovery/plan-recovery.ts'

@@ -1,12 +1,18 @@
 import { ApogeeError } from '@apogee/base'
 import { asPromise } from '@apogee/env'
 import { AbortFile } from '../checkpoint/abort-file.ts'
+import { markLock } from '../checkpoint/lock-mark.ts'
 import type { DamageReport } from '../damage-report.ts'
 import { prepareFolders } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
-import { isRestored, skipAbsentLog } from '../recovery/absent-log.ts'
+import {
+  hasQueueFiles,
+  isRestored,
+  missingEndError,
+  skipAbsentLog,
+} from '../recovery/absent-log.ts'
 import { type LogFileDamage, recreateLogFiles } from '../recovery/missing-files.ts'
-import { hasQueueFiles, type Recovered, recoverStore } from './recover-store.ts'
+import { type Recovered, recoverStore } from './recover-store.ts'
 import { checkRestoreEnded } from './restored-store.ts'
 import { createStoredParts, hasReplicas, lockStore, type StoreDeps } from './store-parts.ts'
 import { type OpenStore, wireStore } from './wire-store.ts'
@@ -37,7 +43,7 @@ export function openStore(
     const report = {
       crashed,
       endMissing,
-      isOlder,
+      isOlder: isOlder || (crashed && absent !== null),
       from,
       end,
       records,
@@ -49,7 +55,8 @@ export function openStore(
     const parts = wireStore(stored, report, { ...recovered, lastStoreTimestamp }, failed)
     start(parts, recovered)
     // A log that is gone together with its queues was deleted on purpose.
-    if (absent !== null && hasQueueFiles(stored)) parts.fileCheck.reportAbsent(absent, parts.queues)
+    if (absent !== null && hasQueueFiles(disk, options.root))
+      parts.fileCheck.reportAbsent(absent, parts.queues)
     return parts
   } catch (error) {
     lock.release()
@@ -79,6 +86,8 @@ function settleLogFiles(
   const last = { crashed, hasReplicas: hasReplicas(options, deps) }
   // A slave would discard its copy to follow a log that starts later.
   const isAlone = !last.hasReplicas && deps.hasSlaves?.() !== null
+  const refusal = isAlone ? missingEndError(disk, options) : null
+  if (refusal !== null) throw refusal
   const absent = isAlone ? skipAbsentLog(deps, options) : null
   return { absent, lostFiles: recreateLogFiles(deps, options, last) }
 }
@@ -147,6 +156,7 @@ function start(parts: OpenStore, recovered: Recovered): void {
   } catch (error) {
     logUnsavedRanges(parts, error)
   }
+  markLock(parts.deps.disk, options.root)
   abort.vouchFor(parts.checked.version)
   abort.write(options.processId, recovered.endMissing)
   log.openAt(recovered.end, recovered.flushed, recovered.wasTruncated, {

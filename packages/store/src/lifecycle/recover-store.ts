@@ -1,12 +1,9 @@
-import {
-  type ApogeeCheckpointValues,
-  hasApacheRun,
-  type LogRange,
-} from '../checkpoint/apogee-checkpoint.ts'
+import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-checkpoint.ts'
+import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { below } from '../checkpoint/log-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
-import { topicFolders } from '../consume-queue/topic-names.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
+import { hasQueueFiles } from '../recovery/absent-log.ts'
 import { checkCopy, findZeroedEnd, isSeam, lacksLastFiles } from '../recovery/incomplete-copy.ts'
 import type { LogFileDamage } from '../recovery/missing-files.ts'
 import { planRecovery, type RecoveryPlan } from '../recovery/plan-recovery.ts'
@@ -60,13 +57,6 @@ export interface Recovered extends RecoveredLog {
  */
 const QUEUE_EXTENSION = 'consumequeue_ext'
 
-/** Apache's broker leaves the empty folders of the topics when it starts without a log. */
-export function hasQueueFiles({ deps, options }: Pick<StoredParts, 'deps' | 'options'>): boolean {
-  const { disk } = deps
-  const folder = `${options.root}/consumequeue`
-  return topicFolders(disk, folder).some((topic) => disk.list(`${folder}/${topic}`).length > 0)
-}
-
 /** Decides from the store's files where recovery starts to read. `own`: the values of apogee.checkpoint. */
 export function planOf(
   { abort, checkpoint, deps, files, options }: StoredParts,
@@ -90,7 +80,7 @@ export function planOf(
     deps.disk.exists(`${options.root}/raft`)
   const hasFiles =
     own === null || hasApacheRun(deps.disk, options.root)
-      ? hasQueueFiles({ deps, options })
+      ? hasQueueFiles(deps.disk, options.root)
       : deps.disk.list(`${options.root}/consumequeue`).length > 0
   return planRecovery(files, {
     sidecar: own && { ...own, dispatchedThrough: Math.min(own.dispatchedThrough, controlsFrom) },

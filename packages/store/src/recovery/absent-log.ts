@@ -1,7 +1,7 @@
 // A log that ends before its checkpoint is not always damaged. Its volume may not be mounted yet, or an operator may have
 // deleted it or restored a backup.
 
-import { readInt64 } from '@apogee/base'
+import { ApogeeError, readInt64 } from '@apogee/base'
 import { applyNow, type Disk, type DiskFile } from '@apogee/env'
 import { isBadPlace } from '../bad-place.ts'
 import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
@@ -11,8 +11,38 @@ import { topicFolders } from '../consume-queue/topic-names.ts'
 import { closing } from '../file-access.ts'
 import { folderSync } from '../folders.ts'
 import { lacksEnd } from './incomplete-copy.ts'
-import { folderOfLog, type LogFileDamage, type LogLayout, type LossDeps } from './missing-files.ts'
+import {
+  findDamagedLogFiles,
+  folderOfLog,
+  type LogFileDamage,
+  type LogLayout,
+  type LossDeps,
+} from './missing-files.ts'
 import { StoppedLog } from './stopped-log.ts'
+
+/** Apache's broker leaves the empty folders of the topics when it starts without a log. */
+export function hasQueueFiles(disk: Disk, root: string): boolean {
+  const folder = `${root}/consumequeue`
+  return topicFolders(disk, folder).some((topic) => disk.list(`${folder}/${topic}`).length > 0)
+}
+
+/**
+ * After a crash, only the last files of the log know where the queues end. Returns the error with which a broker without
+ * replicas refuses to start while they are missing, otherwise null. Changes nothing. Throws a DiskError.
+ */
+export function missingEndError(disk: Disk, layout: LogLayout): ApogeeError | null {
+  const { root } = layout
+  const isAccepted = (disk.stat(`${root}/abort`)?.size ?? 0) === 0
+  // A log that is gone together with its queues was deleted on purpose.
+  if (isAccepted || !hasQueueFiles(disk, root)) return null
+  const last = logFileStarts(disk, folderOfLog(layout)).at(-1) ?? -1
+  const missing = findDamagedLogFiles(disk, layout).find(({ start }) => start > last)
+  if (missing === undefined) return null
+  return new ApogeeError(
+    'STORE_LOG_MISSING',
+    `the commit log files from ${missing.file} on are missing after a crash, so new messages could reuse queue offsets: mount their volume or put them back; to start without their messages, empty the file ${root}/abort`,
+  )
+}
 
 /**
  * Makes a log that has no files continue with the next file. No offset or file name is used twice, so the old files can

@@ -88,5 +88,7 @@ test('a store that is not known to be a copy opens, and reports the end that it 
 
   const other = await openStore()
   other.world.disk.remove(logFile(2 * FILE_SIZE))
+  // This is the remedy for STORE_LOG_MISSING.
+  other.world.disk.open(`${ROOT}/abort`).truncate(0)
   equal(opened(other.world, 'original').events('log_files_missing').length, 1)
 })

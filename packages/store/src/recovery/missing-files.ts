@@ -2,10 +2,10 @@ import { applyNow, type Disk } from '@apogee/env'
 import { isBadPlace } from '../bad-place.ts'
 import {
   type ApogeeCheckpointValues,
-  hasApacheRun,
   type LogRange,
   readCheckpoints,
 } from '../checkpoint/apogee-checkpoint.ts'
+import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { logFileName, logFileStarts } from '../commit-log/log-files.ts'
 import { headsIn } from '../commit-log/record-heads.ts'
 import { closing, readAt } from '../file-access.ts'

@@ -1,8 +1,9 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { applyNow } from '@apogee/env'
 import type { SimDisk } from '@apogee/env/sim'
 import { checkStore } from '../check/check-store.ts'
+import { writeAt } from '../file-access.ts'
 import { folderOf, removeTree } from '../folders.ts'
 import { dropQueueSums } from '../testing/queue-damage.ts'
 import { killed, openNew, ROOT, TestStore } from '../testing/store-fixture.ts'
@@ -212,11 +213,85 @@ test("a topic that Apache's broker has deleted is not rebuilt from its checksums
   it.sendAndWait({ topic: 'deleted' })
   await stopped(it)
   const next = restart(it, (disk) => {
-    applyNow(disk, [{ kind: 'replace', path: `${ROOT}/lock`, chunks: [Buffer.from('lock')] }])
+    writeAt(disk, `${ROOT}/lock`, 0, Buffer.from('lock'))
+    // A copy of the store gives the files any order in time.
+    copy(disk, disk.contents(), ['apogee.checkpoint'])
     remove(disk, ['consumequeue/deleted'])
   })
   deepEqual(next.store.topics(), ['T'])
 })
+
+for (const [how, renew] of Object.entries({
+  copied: (disk: SimDisk) => copy(disk, disk.contents(), ['lock']),
+  deleted: (disk: SimDisk) => remove(disk, ['lock']),
+})) {
+  test(`a ${how} lock file does not make lost files look like deletions by Apache`, async () => {
+    const without = async (name: string): Promise<TestStore> => {
+      const it = send(openNew(1, OPTIONS), BODIES)
+      it.sendAndWait({ topic: 'other' })
+      await stopped(it)
+      return restart(it, (disk) => {
+        renew(disk)
+        remove(disk, [name])
+      })
+    }
+    equal((await without(logFile(0))).events('log_files_missing').length, 1)
+    equal((await (await without('consumequeue/other')).getAwaited({ topic: 'other' })).count, 1)
+  })
+}
+
+for (const name of ['commitlog', logFile(3)]) {
+  const crashedWithout = async (): Promise<{ it: TestStore; files: Snapshot }> => {
+    const before = send(restart((await filled()).it), ['unsaved'])
+    const it = new TestStore(killed(before.world), OPTIONS)
+    const files = it.world.disk.contents()
+    remove(it.world.disk, [name])
+    throws(() => it.store.open(), { code: 'STORE_LOG_MISSING' })
+    return { it, files }
+  }
+
+  test(`a crashed store waits for ${name}, and reuses no queue offset`, async () => {
+    const { it, files } = await crashedWithout()
+    const topics = { deletedEnds: new Map(), exists: () => true }
+    const { notes } = await it.resolve(checkStore({ ...it.world, root: ROOT, topics }))
+    ok(notes.some((note) => note.includes('does not start')))
+    const back = restart(it, (disk) => copy(disk, files, [name]))
+    await assertServes(send(back, ['new']), [...BODIES, 'unsaved', 'new'])
+  })
+
+  test(`a crashed store starts without ${name} once abort is emptied`, async () => {
+    const next = new TestStore(killed((await crashedWithout()).it.world), OPTIONS)
+    applyNow(next.world.disk, [{ kind: 'replace', path: `${ROOT}/abort`, chunks: [] }])
+    ok(next.store.open().endMissing)
+    equal(next.sendAndWait().queueOffset, BODIES.length)
+  })
+}
+
+test('a crashed store whose log is deleted with its queues starts, and reports an older log', async () => {
+  const next = new TestStore(killed(restart((await filled()).it).world), OPTIONS)
+  remove(next.world.disk, ['commitlog', 'consumequeue', 'index'])
+  ok(next.store.open().isOlder)
+})
+
+for (const [history, prepare] of Object.entries({
+  'a stop': stopped,
+  'a kill': (it: TestStore) => it.runFor(2000),
+  retention: async (it: TestStore) => {
+    await it.runFor(2000)
+    it.store.options.retention = { ...it.store.options.retention, reservedMs: 100 }
+    equal(it.store.deleteExpiredNow(), 3)
+    await stopped(it)
+  },
+})) {
+  test(`a restore after ${history} leaves both checkpoints behind, and survives a kill`, async () => {
+    const { it, early } = await filled()
+    const later = send(restart(it), ['later'])
+    await prepare(later)
+    const names = ['commitlog', 'consumequeue', 'index']
+    const restored = restart(later, (disk) => restore(disk, early, names))
+    await assertServes(restart(send(restored, ['new'])), [...BODIES.slice(0, 25), 'new'])
+  })
+}
 
 test('older queues without checksums are rebuilt', async () => {
   const { it, early } = await filled()
