@@ -1,6 +1,7 @@
 import { deepEqual, equal, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
+import { removeTree } from '@apogee/store'
 import { BackupMachine } from './backup/testing/backup-machine.ts'
 import { BrokerConfig } from './config/broker-config.ts'
 import { SIZE_KEYS } from './config/volume-size.ts'
@@ -85,6 +86,21 @@ test('configured sizes and existing files that do not fit give a warning', async
   await onVolume(existing, GIB).start()
   equal(logSize(existing), GIB)
   equal(warnings.filter((code) => code === 'CONFIG_VOLUME_TOO_SMALL').length, 2)
+})
+
+test('a small disk under an unmounted log volume does not change the file size', async () => {
+  const cluster = await newCluster()
+  const node = onVolume(cluster.node('10.0.0.1'), 100 * GIB)
+  await node.start()
+  await cluster.send(node, 'orders', 'one')
+  await node.stop()
+  node.simHost.disk.rename('/store/commitlog', '/volume')
+  await onVolume(node, GIB).start()
+  await node.stop()
+  removeTree(node.simHost.disk, '/store/commitlog')
+  node.simHost.disk.rename('/volume', '/store/commitlog')
+  await onVolume(node, 100 * GIB).start()
+  deepEqual(await cluster.allTexts(node, 'orders'), ['one'])
 })
 
 function withSizesFile(node: BrokerNode, text: string): BrokerNode {

@@ -44,7 +44,12 @@ function openKeys(config: BrokerConfig, deps: Deps): SizeKey[] {
 /** Chooses smaller files if the defaults do not fit the volume, and stores the choice. Rejects with a DiskError. */
 export async function chooseFileSizes(config: BrokerConfig, deps: Deps): Promise<void> {
   const { storePathRootDir: root } = config.values
-  const sizes = fittingSizes(config.values, openKeys(config, deps), deps.disk)
+  // If there are queues, the volume of the log may not be mounted yet.
+  const hasQueues = hasFiles(config.values, 'mappedFileSizeConsumeQueue', deps)
+  const keys = openKeys(config, deps).filter(
+    (key) => !hasQueues || key !== 'mappedFileSizeCommitLog',
+  )
+  const sizes = fittingSizes(config.values, keys, deps.disk)
   if (Object.keys(sizes).length === 0) return
   await saveFileSizes(root, sizes, deps)
   config.setFileSizes(sizes)

@@ -35,12 +35,18 @@ export function missingEndError(disk: Disk, layout: LogLayout): ApogeeError | nu
   const isAccepted = (disk.stat(`${root}/abort`)?.size ?? 0) === 0
   // A log that is gone together with its queues was deleted on purpose.
   if (isAccepted || !hasQueueFiles(disk, root)) return null
-  const last = logFileStarts(disk, folderOfLog(layout)).at(-1) ?? -1
-  const missing = findDamagedLogFiles(disk, layout).find(({ start }) => start > last)
-  if (missing === undefined) return null
+  const { own } = readCheckpoints(disk, root)
+  const folder = folderOfLog(layout)
+  const last = logFileStarts(disk, folder).at(-1)
+  const lacksFiles =
+    last === undefined
+      ? own !== null && own.flushedThrough > (own.files?.start ?? 0)
+      : findDamagedLogFiles(disk, layout).some(({ start }) => start > last)
+  if (!lacksFiles) return null
+  const missing = last === undefined ? 'all its files' : `the files after ${logFileName(last)}`
   return new ApogeeError(
     'STORE_LOG_MISSING',
-    `the commit log files from ${missing.file} on are missing after a crash, so new messages could reuse queue offsets: mount their volume or put them back; to start without their messages, empty the file ${root}/abort`,
+    `${folder} lacks ${missing}, and the broker has crashed, so new messages could reuse queue offsets: mount their volume or put them back; to start without their messages, empty the file ${root}/abort`,
   )
 }
 
@@ -55,8 +61,11 @@ export function skipAbsentLog(
   const [folder, size] = [folderOfLog(layout), layout.commitLogFileSize]
   if (logFileStarts(disk, folder).length > 0) return null
   const { checkpoint, own, sidecar } = readCheckpoints(disk, layout.root)
-  if (own?.files?.size !== size || own.flushedThrough === 0) return null
-  const [from, to] = [own.files.start, Math.ceil(own.flushedThrough / size) * size]
+  if (own === null || own.flushedThrough === 0) return null
+  // Versions up to 0.7.0 record neither the files of the log nor the ends of the queues.
+  const files = own.files ?? (hasQueueFiles(disk, layout.root) ? { start: 0, size } : null)
+  if (files?.size !== size) return null
+  const [from, to] = [files.start, Math.ceil(own.flushedThrough / size) * size]
   const absent = { file: `${folder}/${logFileName(from)}`, from, to }
   if (from < to) {
     beforeLoss?.([absent])

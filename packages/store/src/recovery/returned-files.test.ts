@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { applyNow } from '@apogee/env'
 import type { SimDisk } from '@apogee/env/sim'
 import { checkStore } from '../check/check-store.ts'
+import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
 import { writeAt } from '../file-access.ts'
 import { folderOf, removeTree } from '../folders.ts'
 import { dropQueueSums } from '../testing/queue-damage.ts'
@@ -98,6 +99,18 @@ for (const names of [OLDEST, ['commitlog']]) {
     await assertServes(restart(without), [...BODIES, 'new'])
   })
 }
+
+test('queue offsets continue if the log is missing at the first start after 0.7.0', async () => {
+  const { it, late } = await filled()
+  const { checkpoint, own, sidecar } = readCheckpoints(it.world.disk, ROOT)
+  const { files: _files, queueSums: _sums, ...older } = own!
+  sidecar.saveNow(older, checkpoint)
+  const without = restart(it, (disk) => remove(disk, ['commitlog', 'apogee.queues']))
+  await stopped(send(without, ['new']))
+  equal(without.store.damageReport.lostMessages, BODIES.length)
+  const back = restart(without, (disk) => copy(disk, late, ['commitlog']))
+  await assertServes(back, [...BODIES, 'new'])
+})
 
 test('returned files are noticed without the checkpoint that recorded their absence', async () => {
   const { it, late } = await filled()
