@@ -15,6 +15,7 @@ import { SETTINGS } from '../../sim/damage/site.ts'
 import { delayLevels } from '../../sim/damage/workload.ts'
 import { sourceTreeOf } from '../differential/servers.ts'
 import type { BrokerNode } from '../harness/broker-node.ts'
+import { apogeeBin } from '../harness/builds.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import type { BrokerConf } from '../harness/target.ts'
@@ -53,6 +54,7 @@ const CASES: Readonly<Record<string, Case>> = {
 }
 
 async function commandOf(release: Release): Promise<string[]> {
+  if (release === 'checkout') return [apogeeBin, 'broker']
   return [join(await sourceTreeOf(release), 'packages/apogee/bin/apogee.js'), 'broker']
 }
 
@@ -101,10 +103,13 @@ async function run(release: Release, { other, ...given }: Case): Promise<string[
   }
 }
 
-describe('the checkout delivers every message and keeps every table', () => {
+describe('the checkout delivers every message and keeps every table', { concurrency: 2 }, () => {
   for (const [title, one] of Object.entries(CASES).filter(([name]) => isSelected(name))) {
     test(title, async (t) => {
-      const [now, before] = await Promise.all([run('checkout', one), run('0.7.0', one)])
+      const [now, before] = await Promise.all([
+        run('checkout', one),
+        run('0.7.0', one).catch((error: Error) => [error.message]),
+      ])
       t.diagnostic(`0.7.0 has ${before.length} problems: ${before.slice(0, 3).join('; ')}`)
       deepEqual(now, [])
     })

@@ -6,7 +6,7 @@
 //
 // Run this once for each commit that docs/internals/architecture.md names for a new format, and add the names to
 // FIXTURES in stores.ts. Never replace a fixture, because users have such folders.
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts, mustRun, RunningProcess, temporaryFolder } from '../harness/processes.ts'
@@ -332,12 +332,30 @@ async function rehearsal(): Promise<void> {
   await save('rehearsal', manifest)
 }
 
+/** Writes the store of a broker whose group has skipped its backlog, while the log files were in `volume`. */
+async function unmounted(): Promise<void> {
+  const dir = join(work, 'unmounted')
+  const shop = await startBroker('unmounted')
+  const manifest = await fillOrders(shop)
+  await shop.running.stop()
+  renameSync(join(dir, 'store/commitlog'), join(dir, 'volume'))
+  const { ports, running } = await serve(project, START, dir)
+  const { mq, nameservers, producer } = await openShop(`127.0.0.1:${ports.namesrv}`)
+  manifest.messages.push(await send(producer, 'orders', 'without the volume', 30))
+  manifest.unread!.push('without the volume')
+  await readOn(library, nameservers, { group: 'readers', topic: 'orders', least: 1 })
+  await mq.close()
+  await running.stop()
+  await save('unmounted', manifest)
+}
+
 async function conversion(): Promise<void> {
   const unread = await writeConversion(project, join(work, 'conversion'))
   await save('conversion', { messages: [], unread })
 }
 
 for (const make of [
+  unmounted,
   rehearsal,
   conversion,
   incident,

@@ -1,7 +1,7 @@
 // Opens the folders that earlier versions have written, and runs the programs that were written for them.
 
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
-import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -150,6 +150,18 @@ for (const commit of writersOf('single')) {
 
 describe('messages that waited in the store of an earlier version', () => {
   after(endAllProcesses)
+
+  for (const commit of writersOf('unmounted')) {
+    test(`skipped messages whose log files return, by ${commit}`, { timeout }, async () => {
+      const [dir, manifest] = await unpackFixture(commit, 'unmounted')
+      cpSync(join(dir, 'volume'), join(dir, 'store/commitlog'), { recursive: true })
+      const { ports, running } = await serve(rootFolder, START, dir)
+      const nameservers = `127.0.0.1:${ports.namesrv}`
+      await assertHolds(nameservers, 'orders', manifest)
+      deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
+      equal((await running.stop()).code, 0)
+    })
+  }
 
   for (const commit of writersOf('waiting')) {
     test(`messages that were locked by POP or had a later delivery time, by ${commit}`, {

@@ -13,10 +13,10 @@ export const SECURED: Readonly<Record<string, string>> = {
 }
 
 const FIRST_ADMIN = 'admin:initial password'
-const ADMIN = 'admin:changed password'
+export const ADMIN = 'admin:changed password'
 
 /** `as` is `user:password`. */
-async function ask(
+export async function ask(
   port: number,
   as: string,
   code: number,
