@@ -50,6 +50,7 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   b948894: ['group'],
   e4b3534: ['backup'],
   f225b92: ['operated', 'retries'],
+  '46e33ef': ['unmounted'],
 }
 
 /** Settings that keep all messages for a hundred years, because a fixture can be opened at any date. */
