@@ -403,12 +403,17 @@ export class MessageStore {
   }
 
   /** Returns the store time of a queue's message, ms; −1 when it does not exist or cannot be read. */
-  async storeTime(topic: string, queueId: number, queueOffset: number): Promise<number> {
+  async storeTime(
+    topic: string,
+    queueId: number,
+    queueOffset: number,
+    owner?: ReadOwner,
+  ): Promise<number> {
     const { queues, reader } = this.openParts
     const queue = queues.find(topic, queueId)
     try {
-      const unit = queue === null ? null : await unitAt(queue, queueOffset)
-      return unit === null ? -1 : await storeTimeAt(reader, unit.physicalOffset)
+      const unit = queue === null ? null : await unitAt(queue, queueOffset, owner)
+      return unit === null ? -1 : await storeTimeAt(reader, unit.physicalOffset, owner)
     } catch {
       return -1
     }

@@ -1,4 +1,4 @@
-import { deepEqual, equal } from 'node:assert/strict'
+import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ManualClock } from '@apogee/env/testing'
 import { ConsumerSendMsgBackRequestHeader, encodeHeader, RequestCode } from '@apogee/protocol'
@@ -90,4 +90,22 @@ test('a full table forgets its oldest message', async () => {
   const requests = [a, b].map((message) => ({ group: 'g', message, to }))
   for (const one of requests) recent.stored(one, { physicalOffset: 1000, dueMs: 0 })
   deepEqual(await Promise.all(requests.map((one) => recent.isRepeated(one))), [false, true])
+})
+
+test('a repeated send-back does not wait for a flood of time queries', async () => {
+  const { a, b, retries, scene } = await start()
+  await scene.sendBack(b, 1)
+  equal(await retries(), 'b')
+  // The restart empties the log's tail in memory.
+  await scene.master.stop()
+  await scene.master.start()
+  const { services, simHost } = scene.master
+  services.offsets.commitOffset('g', RETRY, 0, 1)
+  await scene.sendBack(a, 1)
+  simHost.disk.limit({ bytesPerSecond: 12_500_000, operationsPerSecond: 300 }).dropCache()
+  let answered = 0
+  for (let i = 0; i < 2000; i++) void services.store.storeTime(RETRY, 0, 0).then(() => answered++)
+  await scene.sendBack(a, 1)
+  ok(answered < 1000, `the send-back waited for ${answered} queries`)
+  equal(await retries(), 'ab')
 })

@@ -1,6 +1,6 @@
 import { type Clock, IdleCache } from '@apogee/env'
 import { MessageConst, type MessageExt, offsetMsgIdOf, RESOLUTION_QUEUE_ID } from '@apogee/protocol'
-import type { MessageStore } from '@apogee/store'
+import { type MessageStore, ReadFor } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { CopyPlace } from '../redelivery/failed-copy.ts'
 import { holdsCopies } from '../rights/source-topics.ts'
@@ -107,7 +107,7 @@ export class RecentSendBacks {
     if (queueId >= readQueueNums) return false
     const committed = offsets.queryOffset(group, topicName, queueId)
     if (committed <= store.minOffset(topicName, queueId)) return true
-    const consumedMs = await store.storeTime(topicName, queueId, committed - 1)
+    const consumedMs = await store.storeTime(topicName, queueId, committed - 1, ReadFor.write)
     return consumedMs >= 0 && consumedMs < dueMs
   }
 }

@@ -18,8 +18,12 @@ const HEAD_SIZE = 76
  * Returns the store time of the record at `physicalOffset`, ms; −1 when there is no record. Rejects when it cannot be
  * read now.
  */
-export async function storeTimeAt(reader: LogReader, physicalOffset: number): Promise<number> {
-  const head = await reader.fetch(physicalOffset, HEAD_SIZE, ReadFor.timeQuery)
+export async function storeTimeAt(
+  reader: LogReader,
+  physicalOffset: number,
+  owner: ReadOwner = ReadFor.timeQuery,
+): Promise<number> {
+  const head = await reader.fetch(physicalOffset, HEAD_SIZE, owner)
   if (head === null || readInt64(head, RECORD_PHYSICAL_OFFSET) !== physicalOffset) return -1
   const magic = readInt32(head, RECORD_MAGIC)
   if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) return -1
