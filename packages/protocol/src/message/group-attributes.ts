@@ -84,7 +84,7 @@ export const GROUP_ATTRIBUTES: ReadonlyMap<string, Attribute> = new Map([
     {
       changeable: true,
       ...TEXT,
-      help: "The group's consumers share all lite topics of lite.bind.topic without subscribing. As in Apache RocketMQ, any value turns this on, even false; remove the attribute to turn it off.",
+      help: "The group's consumers share all lite topics of lite.bind.topic without subscribing. Any value except false turns this on. In Apache RocketMQ, false does too.",
     },
   ],
 ])

@@ -183,3 +183,11 @@ test('minLiteTTl and liteSubscriptionCheckTimeoutMills delay the expiry of lite 
   await world.pass(400_000)
   deepEqual(await world.drain(), ['x.1'])
 })
+
+test('with lite.sub.wildcard=false, a consumer receives only its subscriptions', async () => {
+  const world = await new LiteWorld(87).start()
+  await world.bind({ '+lite.sub.wildcard': 'false' })
+  await subscribe(world, 'a', PARTIAL_ADD, ['x'])
+  await world.produce('x.1', 'y.1')
+  deepEqual(await world.drain(), ['x.1'])
+})

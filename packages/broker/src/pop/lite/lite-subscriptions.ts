@@ -98,9 +98,10 @@ export class LiteSubscriptions {
     this.deps = deps
   }
 
-  /** As in Apache's broker, the value of the attribute does not matter. */
+  /** Apache's broker ignores the value. Here `false` is off, or consumers would take each other's messages. */
   isWildcard(group: string): boolean {
-    return this.deps.groups.select(group)?.attributes.has('lite.sub.wildcard') === true
+    const value = this.deps.groups.select(group)?.attributes.get('lite.sub.wildcard')
+    return value !== undefined && value.toLowerCase() !== 'false'
   }
 
   has(client: LiteClient, name: string): boolean {
