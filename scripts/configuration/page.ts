@@ -21,7 +21,8 @@ Servers read RocketMQ's \`key=value\` configuration files: \`apogee broker -c br
   precedence over the file.
 - Settings that take effect "immediately" can be changed at runtime with \`mqadmin updateBrokerConfig\` or \`updateNamesrvConfig\`, or by
   editing the file and sending SIGHUP. A running server rejects changes to settings that need a restart.
-- Invalid values prevent startup. Unknown settings, duplicates and unexpanded placeholders (\`\${NAME}\`, \`{{ name }}\`, \`$NAME\`, …)
+- Invalid values prevent startup, except in some settings that [earlier versions ignored](../operating/upgrading.md#from-080).
+  Unknown settings, duplicates and unexpanded placeholders (\`\${NAME}\`, \`{{ name }}\`, \`$NAME\`, …)
   are warnings, or errors with \`--strict\`.
 - Unknown TLS or access control settings and variables, and passwords that are unexpanded variables, always prevent startup.
 - Quotes are part of a value, and so are comments that do not start with \`#\` or are not in a file. They cause a warning. In a store path,

@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import { UniqKeySource } from '@apogee/protocol'
+import { encodeSettingList, UniqKeySource } from '@apogee/protocol'
 import type { Handler } from '@apogee/remoting'
 import { acceptLossHandler } from './admin/accept-loss.ts'
 import { brokerConfigHandlers } from './admin/broker-config-admin.ts'
@@ -204,6 +204,8 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
         const { grpcAddress, remotingAddress } = services.advertised.proxy
         if (grpcAddress !== null) info.set('proxyGrpcAddress', grpcAddress)
         if (remotingAddress !== null) info.set('proxyRemotingAddress', remotingAddress)
+        const { unsupported } = services.config
+        if (unsupported.size > 0) info.set('unsupportedSettings', encodeSettingList(unsupported))
         const port = deps.fastPort()
         return port === null ? info : info.set('fastListenPort', String(port))
       },

@@ -68,6 +68,8 @@ interface NameServerDeps {
   keepConfig?: (changes: ReadonlyMap<string, string>) => Promise<string | null>
   /** The facts for GET_ACCESS_STATUS that only the process knows. */
   accessFacts?: () => Partial<AccessFacts>
+  /** The configured settings that have no effect, which GET_NAMESRV_CONFIG also reports. */
+  unsupported?: ReadonlyMap<string, string>
   /** Records events in files beside the KV config. */
   keepsHistory?: boolean
   /** Options of the listener that override the configuration. */
@@ -109,7 +111,7 @@ export class NameServer {
     const { env, log } = deps
     this.deps = deps
     this.events = new EventLog(deps)
-    this.settings = new NamesrvSettings(config)
+    this.settings = new NamesrvSettings(config, deps.unsupported)
     const { values } = this.settings
     this.routes = new RouteDriver(values, {
       clock: env.clock,

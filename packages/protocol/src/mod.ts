@@ -39,6 +39,7 @@ export { TopicQueueMappingInfo } from './body/queue-mapping.ts'
 export * from './body/register-broker.ts'
 export * from './body/route.ts'
 export * from './body/setting-descriptions.ts'
+export { decodeSettingList, encodeSettingList } from './body/setting-list.ts'
 export {
   SilentFailureSummaries,
   type SilentFailureSummary,

@@ -25,7 +25,11 @@ export interface ClusterServers {
   readonly proxies: readonly ProxyStatus[]
 }
 
-const PROXIES_REQUEST = { code: ApogeeRequestCode.GET_PROXIES, header: {}, values: {} }
+/** Only for Apogee's NameServers. */
+export function registeredProxies(transport: AdminTransport, address: string): Promise<ProxyList> {
+  const request = { code: ApogeeRequestCode.GET_PROXIES, header: {}, values: {} }
+  return transport.callBody(address, request, ProxyList)
+}
 
 /** Returns the configured NameServers, the proxies registered with them, and the proxies that run in `brokers`. */
 export async function clusterServers(
@@ -37,7 +41,12 @@ export async function clusterServers(
   )
   const standalone = answers
     .flatMap(({ proxies }) => proxies)
-    .map(({ host, ...addresses }) => ({ name: host, isStandalone: true, ...addresses }))
+    .map(({ grpcAddress, host, remotingAddress }) => ({
+      name: host,
+      isStandalone: true,
+      grpcAddress,
+      remotingAddress,
+    }))
   const embedded = brokers.map((broker) => ({
     name: brokerIdentity(broker, brokers).name,
     isStandalone: false,
@@ -64,7 +73,7 @@ async function askNameServer(
   const lists = await tryEach(
     ofApogee,
     () => address,
-    () => transport.callBody(address, PROXIES_REQUEST, ProxyList),
+    () => registeredProxies(transport, address),
   )
   const sets = info.results[0]?.brokerAddrTable.values()
   const status = {

@@ -10,10 +10,10 @@ import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
 import { exporterProblems } from './exporter-settings.ts'
 import { foreignDataProblems } from './foreign-data.ts'
 import { javaAddressServer } from './java-address-server.ts'
-import { javaSettings } from './java-settings.ts'
+import { javaSettings, withoutNameServers } from './java-settings.ts'
 import { misreadProblems } from './misread-values.ts'
 import { placeDefaults } from './place-defaults.ts'
-import type { Origin, PlacedProblem } from './placed-problem.ts'
+import { type Origin, type PlacedProblem, unsupportedSettings } from './placed-problem.ts'
 import { resolveSecrets, secretVariables } from './secrets.ts'
 import { type Flag, gather, type Layer } from './sources.ts'
 import { commentProblems, ownHashIn } from './trailing-comments.ts'
@@ -41,15 +41,14 @@ export function brokerSettings(sources: BrokerSources): BrokerSettings {
   const { environment, path } = sources
   const java = javaSettings(environment, brokerConfigTable)
   const flags = [...java.overrides, ...sources.flags]
-  const defaults = [
-    ...placeDefaults(brokerConfigTable, environment),
-    ...java.defaults,
-    ...(sources.defaults ?? []),
-  ]
+  const defaults = [...placeDefaults(brokerConfigTable, environment), ...(sources.defaults ?? [])]
   const file = path === undefined ? null : { path, entries: rebased(readConfFile(path)) }
   const keys = brokerConfigTable.keys.map((row) => row.key)
   const given = gather(file, environment, keys, flags, { defaults }).entries
   if (given.has('fetchNamesrvAddrByAddressServer')) defaults.push(...javaAddressServer(environment))
+  const hasAddressServer =
+    given.get('fetchNamesrvAddrByAddressServer')?.trim().toLowerCase() === 'true'
+  defaults.unshift(...(hasAddressServer ? withoutNameServers(java.defaults) : java.defaults))
   const store = given.get('storePathRootDir')
   const layer = [
     ...keysInStore(store?.trim() || `${homeFolder()}/store`),
@@ -60,6 +59,7 @@ export function brokerSettings(sources: BrokerSources): BrokerSettings {
   const secrets = resolveSecrets(sourced, brokerConfigTable, environment)
   const facts = { home: homeFolder(), hostAddress: firstAddress() }
   const { config, problems } = BrokerConfig.from(entries, facts)
+  config.unsupported = unsupportedSettings(java.problems)
   const refusals = [
     ...startRefusals(config, new NodeDisk()),
     ...foreignDataProblems(config.values, entries.get('storePathDLedgerCommitLog')),

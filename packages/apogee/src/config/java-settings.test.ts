@@ -1,6 +1,11 @@
 import { deepEqual, equal } from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
+import { proxyConfigTable } from '@apogee/proxy/config'
+import { testFolder } from '../testing/apogee-process.ts'
 import { brokerSettings } from './broker-settings.ts'
+import { isFatal } from './placed-problem.ts'
 import { proxySettings } from './proxy-settings.ts'
 
 function sources(environment: NodeJS.ProcessEnv) {
@@ -35,9 +40,15 @@ test('other Java properties replace only defaults', () => {
   equal(proxySettings(sources({ JAVA_OPT_EXT, NAMESRV_ADDR: 'own:1' })).config.namesrvAddr, 'own:1')
 })
 
-test('an unusable value that earlier releases ignored causes only a warning', () => {
+test('an unusable value that earlier releases ignored causes only a warning, even with --strict', () => {
   for (const environment of [
     { ROCKETMQ_ZONE_MODE: 'yes' },
+    { ROCKETMQ_LITE_SUBSCRIPTION_CHECK_TIMEOUT_MILLS: '0' },
+    { ROCKETMQ_MAX_MSGS_NUM_BATCH: '100' },
+    { ROCKETMQ_DISAPPEAR_TIME_AFTER_START: '5000' },
+    { JAVA_OPT: '-Drocketmq.zone=$ZONE' },
+    { JAVA_OPT: '-Drocketmq.zone.mode=yes' },
+    { JAVA_OPT: '-Drocketmq.namesrv.addr=ns:port' },
     { ROCKETMQ_MIN_LITE_T_TL: '-1' },
     { JAVA_OPT: '-Drocketmq.broker.diskSpaceWarningLevelRatio=high' },
     { JAVA_OPT: '-Dcom.rocketmq.remoting.frameMaxLength=33554432' },
@@ -49,5 +60,31 @@ test('an unusable value that earlier releases ignored causes only a warning', ()
       ['warning'],
       JSON.stringify(environment),
     )
+    equal(isFatal(problems, true), false, JSON.stringify(environment))
+  }
+})
+
+test('rocketmq.namesrv.addr replaces neither an address server nor the broker.conf of local mode', () => {
+  const JAVA_OPT = '-Drocketmq.namesrv.addr=ns:9876'
+  const fetching = sources({
+    JAVA_OPT,
+    ROCKETMQ_FETCH_NAMESRV_ADDR_BY_ADDRESS_SERVER: 'true',
+    ROCKETMQ_RMQ_ADDRESS_SERVER_DOMAIN: 'localhost:1',
+    ROCKETMQ_NAMESRV_DOMAIN: 'localhost:1',
+  })
+  for (const values of [brokerSettings(fetching).config.values, proxySettings(fetching).config])
+    equal(new URL(values.namesrvAddr).host, 'localhost:1')
+  equal(proxySettings(sources({ JAVA_OPT, ROCKETMQ_PROXY_MODE: 'local' })).config.namesrvAddr, '')
+  equal(proxySettings(sources({ JAVA_OPT })).config.namesrvAddr, 'ns:9876')
+})
+
+test('a proxy setting that earlier releases ignored can be null, a list or an object', (t) => {
+  const path = join(testFolder(t), 'rmq-proxy.json')
+  const rows = proxyConfigTable.keys.filter(({ lenient }) => lenient)
+  for (const value of [null, [], {}]) {
+    writeFileSync(path, JSON.stringify(Object.fromEntries(rows.map(({ key }) => [key, value]))))
+    const { config, problems } = proxySettings({ ...sources({}), path })
+    deepEqual(config, proxySettings(sources({})).config)
+    equal(isFatal(problems, false), false)
   }
 })

@@ -52,6 +52,11 @@ export function javaSettings(environment: NodeJS.ProcessEnv, table: ConfigTable)
   return found
 }
 
+/** Removes `rocketmq.namesrv.addr`, for a server that is configured to find its NameServers in another way. */
+export function withoutNameServers(defaults: readonly Flag[]): Flag[] {
+  return defaults.filter(({ key }) => key !== 'namesrvAddr')
+}
+
 /** Offline tools read a broker's settings too, and must work without its argument files. */
 function readableProperties(
   environment: NodeJS.ProcessEnv,

@@ -7,6 +7,7 @@ import { withServerAccess } from './access-settings.ts'
 import { apacheKvProblems } from './apache-kv-file.ts'
 import { readConfFile } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
+import { javaSettings } from './java-settings.ts'
 import { misreadProblems } from './misread-values.ts'
 import { placeDefaults } from './place-defaults.ts'
 import type { Origin, PlacedProblem } from './placed-problem.ts'
@@ -61,6 +62,7 @@ export function namesrvSettings({ environment, flags, path }: NamesrvSources): N
     ...repeatedKeyProblems(file, namesrvConfigTable),
     ...templateProblems(sourced, namesrvConfigTable, secrets.referring),
     ...secrets.problems,
+    ...javaSettings(environment, namesrvConfigTable).problems,
   )
   if (!entries.get('kvConfigPath')) problems.push(...apacheKvProblems(homeFolder()))
   const typed = config as NamesrvSettings['config']

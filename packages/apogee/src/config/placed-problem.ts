@@ -1,6 +1,8 @@
 import { nearestWord } from '@apogee/base'
 import { type ConfigProblem, shownUnknown } from '@apogee/remoting'
 
+const REPORTED_LENGTH_MAX = 64
+
 /** Source of a value, for messages and for `--print-config`. */
 export interface Origin {
   kind: 'file' | 'env' | 'flag'
@@ -50,6 +52,13 @@ export function formatProblem(problem: PlacedProblem): string {
 /** The mode of a file is no part of the configuration, and a server that runs on a misread value must still restart. */
 const NEVER_FATAL = ['CONFIG_SECRET_EXPOSED', 'CONFIG_VALUE_MISREAD']
 
+/** Version 0.8.0 ignored these settings, variables and Java options even with `--strict`, which the Helm chart uses. */
+const FORMERLY_SILENT = [
+  /^(?:disappearTimeAfterStart|liteSubscriptionCheckTimeoutMills|maxMsgsNumBatch|minLiteTTl)$/,
+  /^rocketmq\.(?:broker\..*|namesrv\.addr|zone\.mode)$/,
+  /^(?:com\.rocketmq\.remoting\.frameMaxLength|Java options|zone|zoneMode)$/,
+]
+
 /** Such a warning fails `config check --strict`, but a stray file must not keep a strict server from restarting. */
 export function isStoreWarning({ code, severity }: PlacedProblem): boolean {
   return severity === 'warning' && code.startsWith('STORE_')
@@ -57,10 +66,19 @@ export function isStoreWarning({ code, severity }: PlacedProblem): boolean {
 
 /** Whether the program must not start: an error always stops it, and most warnings do with `--strict`. */
 export function isFatal(problems: readonly PlacedProblem[], strict: boolean): boolean {
-  return problems
-    .filter((problem) => !isStoreWarning(problem))
-    .some(
-      ({ code, severity }) =>
-        severity === 'error' || (strict && severity === 'warning' && !NEVER_FATAL.includes(code)),
-    )
+  return problems.some((one) => one.severity === 'error' || (strict && isStrictWarning(one)))
+}
+
+function isStrictWarning(problem: PlacedProblem): boolean {
+  const { code, key, severity } = problem
+  if (severity !== 'warning' || isStoreWarning(problem) || NEVER_FATAL.includes(code)) return false
+  return code === 'CONFIG_UNKNOWN_KEY' || !FORMERLY_SILENT.some((keys) => keys.test(key))
+}
+
+/** Returns the settings that request a missing feature, which a server reports to `doctor`. Secrets are already hidden. */
+export function unsupportedSettings(problems: readonly PlacedProblem[]): Map<string, string> {
+  const found = problems.filter(
+    ({ code, severity }) => code === 'CONFIG_KEY_LATER' && severity === 'warning',
+  )
+  return new Map(found.map(({ key, value }) => [key, value.trim().slice(0, REPORTED_LENGTH_MAX)]))
 }

@@ -8,7 +8,7 @@ import { withServerAccess } from './access-settings.ts'
 import { type ConfEntry, lastOfEachKey } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
 import { exporterProblems } from './exporter-settings.ts'
-import { javaSettings } from './java-settings.ts'
+import { javaSettings, withoutNameServers } from './java-settings.ts'
 import { type JsonNode, lineAt, membersOf, parseJsonTree, writtenText } from './json-text.ts'
 import { misreadProblems } from './misread-values.ts'
 import { placeDefaults } from './place-defaults.ts'
@@ -47,8 +47,12 @@ export function proxySettings({ environment, flags, path }: ProxySources): Proxy
   const file = path === undefined ? null : { path, entries: readProxyFile(path) }
   const keys = proxyConfigTable.keys.map((row) => row.key)
   const java = javaSettings(environment, proxyConfigTable)
+  const given = gather(file, environment, keys, flags).entries
+  // In local mode, the broker reads the properties itself, and its broker.conf takes precedence over them.
+  const hasOtherSource =
+    given.get('proxyMode')?.trim().toUpperCase() === 'LOCAL' || Boolean(given.get('namesrvDomain'))
   const sourced = gather(file, environment, keys, [...java.overrides, ...flags], {
-    defaults: java.defaults,
+    defaults: hasOtherSource ? withoutNameServers(java.defaults) : java.defaults,
     layer: secretVariables(environment),
   })
   const { entries, origins } = sourced
@@ -163,8 +167,10 @@ function readProxyFile(path: string): ConfEntry[] {
     if (root.type !== 'object') throw new Error('the file must contain a JSON object')
     const entries = membersOf(root).map(({ name: key, offset, value: node }) => {
       const isPlain = ['string', 'number', 'boolean'].includes(node.type)
-      if (!isPlain && (proxyConfigTable.get(key)?.effect === 'used' || hidesProtection(node)))
+      const { effect, lenient = false } = proxyConfigTable.get(key) ?? {}
+      if (!isPlain && ((effect === 'used' && !lenient) || hidesProtection(node)))
         throw new Error(`${key} must be a string, a number, true or false`)
+      if (!isPlain && lenient) return { key, value: '', line: lineAt(text, offset) }
       const isInexact = node.type === 'number' && !Number.isSafeInteger(node.value)
       const value = isInexact ? writtenText(text, node) : String(node.children ? '…' : node.value)
       return { key, value, line: lineAt(text, offset) }

@@ -6,6 +6,7 @@ import {
   namesrvDump,
   namesrvSettings,
 } from '../config/namesrv-settings.ts'
+import { unsupportedSettings } from '../config/placed-problem.ts'
 import { ConfigReload } from '../config/reload.ts'
 import { loopback } from './loopback.ts'
 import { checkOpenFiles } from './open-files.ts'
@@ -38,6 +39,7 @@ export async function startNamesrv(
     log,
     ...ports,
     keepsHistory: true,
+    unsupported: unsupportedSettings(settings.problems),
     accessFacts: () => ({ tls: deps.tlsStatus() }),
     ...(file === null ? {} : { keepConfig: (changes) => file.keep(changes) }),
   })

@@ -12,11 +12,11 @@ import type { PartDeps } from './server-process.ts'
 const TIMEOUT_MS = 3000
 
 /**
- * Keeps a standalone proxy registered with every NameServer, so that the console can list it. Failures do not affect its
+ * Keeps a standalone proxy registered with every NameServer, for the console and `doctor`. Failures do not affect its
  * clients, and Apache's NameServers always reject the request. Returns a function that ends the registration.
  */
 export function registerProxy(
-  addresses: ProxyAddresses,
+  proxy: ProxyAddresses & { unsupportedSettings: string },
   nameServers: () => readonly string[],
   { clientTls, env, log }: PartDeps,
   signer: ServerSigner | null,
@@ -24,7 +24,7 @@ export function registerProxy(
   const client = new RemotingClient(clientTls ? { tls: clientTls } : {}, { env, log, signer })
   const request = {
     code: ApogeeRequestCode.REGISTER_PROXY,
-    fields: encodeHeader(RegisterProxyHeader, addresses),
+    fields: encodeHeader(RegisterProxyHeader, proxy),
   }
   let timer: Timer
   const register = (): void => {

@@ -33,10 +33,14 @@ export class ApogeeProcess {
   private isOver = false
   private rest = ''
 
-  constructor(args: readonly string[], options: { node?: string; bin?: string } = {}) {
+  constructor(
+    args: readonly string[],
+    options: { node?: string; bin?: string; environment?: NodeJS.ProcessEnv } = {},
+  ) {
     const bin = join(bins, options.bin ?? 'apogee.js')
     this.child = spawn(options.node ?? process.execPath, [bin, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
+      env: { ...process.env, ...options.environment },
     })
     this.child.stdout?.setEncoding('utf8').on('data', (text: string) => this.read(text))
     this.child.stderr?.setEncoding('utf8').on('data', (text: string) => {
@@ -55,7 +59,7 @@ export class ApogeeProcess {
   static async serve(
     t: TestContext,
     args: readonly string[],
-    options: { node?: string } = {},
+    options: { node?: string; environment?: NodeJS.ProcessEnv } = {},
   ): Promise<ApogeeProcess> {
     const portsFile = join(testFolder(t), 'ports.json')
     const httpPort = args[0] === 'console' ? '--port' : '--http-port'

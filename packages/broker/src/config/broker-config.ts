@@ -35,6 +35,8 @@ export class BrokerConfig {
   changes = 0
   /** The URL that namesrvAddr had at startup, or null. The process polls it, and calls `setFetchedNameServers`. */
   addressServer: string | null
+  /** The Java properties and proxy settings of this process that are set, but have no effect. */
+  unsupported: ReadonlyMap<string, string> = new Map()
   private fetched: readonly string[] = []
   private readonly entries: Map<string, string>
   private readonly facts: MachineFacts
@@ -183,6 +185,7 @@ export class BrokerConfig {
     config.values.namesrvAddr = this.values.namesrvAddr
     for (const [key, text] of this.entries)
       if (configKey(key)?.effect === 'later') config.entries.set(key, text)
+    config.unsupported = this.unsupported
     config.fetched = this.fetched
     config.addressServer = this.addressServer
     return config

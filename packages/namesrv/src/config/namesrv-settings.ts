@@ -8,11 +8,13 @@ import { type NamesrvConfig, namesrvConfigDefaults, namesrvConfigTable } from '.
  */
 export class NamesrvSettings {
   readonly values: NamesrvConfig
+  private readonly unsupported: ReadonlyMap<string, string>
   /** Called after a change at runtime. */
   onChange: () => void = () => {}
 
   /** Throws CONFIG_UNKNOWN_KEY or CONFIG_BAD_VALUE. Either is a mistake of the caller, who has to check the file first. */
-  constructor(given: Partial<NamesrvConfig>) {
+  constructor(given: Partial<NamesrvConfig>, unsupported: ReadonlyMap<string, string> = new Map()) {
+    this.unsupported = unsupported
     this.values = namesrvConfigDefaults()
     for (const [key, value] of Object.entries(given)) {
       const row = namesrvConfigTable.get(key)
@@ -57,9 +59,11 @@ export class NamesrvSettings {
     this.onChange()
   }
 
-  /** Returns all used keys with their current values, sorted by key. */
+  /** Returns all used keys with their current values, and the unsupported ones that are set, sorted by key. */
   entries(): Map<string, string> {
-    return new Map([...namesrvDump(this.values)].sort(([a], [b]) => (a < b ? -1 : 1)))
+    return new Map(
+      [...namesrvDump(this.values), ...this.unsupported].sort(([a], [b]) => (a < b ? -1 : 1)),
+    )
   }
 }
 

@@ -21,6 +21,7 @@ import type { NamesrvServices } from './services.ts'
 
 export const PROXIES_MAX = 1024
 const ADDRESS_LENGTH_MAX = 300
+const SETTINGS_LENGTH_MAX = 4096
 const EXPIRY_MS = 3 * PROXY_REGISTRATION_INTERVAL_MS
 const WILDCARD = /^(?:0\.0\.0\.0|\[?::\]?):(\d+)$/
 
@@ -46,6 +47,7 @@ export function proxyHandlers({ clock }: Pick<NamesrvServices, 'clock'>): Handle
           host,
           grpcAddress: shown(header.grpcAddress),
           remotingAddress: shown(header.remotingAddress),
+          unsupportedSettings: header.unsupportedSettings?.slice(0, SETTINGS_LENGTH_MAX) ?? null,
         }
         registered.set(connection, { proxy, seenMs: clock.monotonicMs() })
         if (isNew) connection.onClose(() => registered.delete(connection))

@@ -9,10 +9,14 @@ export interface ProxyAddresses {
   remotingAddress: string | null
 }
 
-export const RegisterProxyHeader = { grpcAddress: 'string?', remotingAddress: 'string?' } as const
+export const RegisterProxyHeader = {
+  grpcAddress: 'string?',
+  remotingAddress: 'string?',
+  unsupportedSettings: 'string?',
+} as const
 
 export interface ProxyList {
-  proxies: (ProxyAddresses & { host: string })[]
+  proxies: (ProxyAddresses & { host: string; unsupportedSettings: string | null })[]
 }
 export const ProxyList: BodyCodec<ProxyList> = record<ProxyList>({
   proxies: list(
@@ -20,6 +24,7 @@ export const ProxyList: BodyCodec<ProxyList> = record<ProxyList>({
       host: text(),
       grpcAddress: nullable(text()),
       remotingAddress: nullable(text()),
+      unsupportedSettings: nullable(text()),
     }),
   ),
 })

@@ -1,4 +1,6 @@
 import { type AccessValues, accessKeys, providerKeys } from '@apogee/access'
+import { isMalformed } from '@apogee/base'
+import { parseDelayLevels } from '@apogee/protocol'
 import {
   ConfigTable,
   type ConfigValuesOf,
@@ -35,6 +37,7 @@ export const proxyConfigTable: ConfigTable = new ConfigTable([
 
 /** Returns the limits of the proxy that a configuration sets. */
 export function proxyLimitsOf(config: ProxyConfig): Partial<ProxyLimits> {
+  const levels = parseDelayLevels(config.messageDelayLevel)
   return {
     clientIdleMs: config.grpcClientExpiredMillis,
     topicsMax: config.topicRouteServiceCacheMaxNum,
@@ -44,6 +47,7 @@ export function proxyLimitsOf(config: ProxyConfig): Partial<ProxyLimits> {
     userPropertiesMax: positive(config.userPropertyMaxNum),
     messageGroupSizeMax: positive(config.maxMessageGroupSize),
     delayMaxMs: config.maxDelayTimeMills,
+    delayLevels: config.useDelayLevel && !isMalformed(levels) ? levels : null,
     transactionRecoveryMaxMs: config.maxTransactionRecoverySecond * 1000,
     invisibleMinMs: config.minInvisibleTimeMillsForRecv,
     invisibleMaxMs: config.maxInvisibleTimeMills,
@@ -58,6 +62,15 @@ export function proxyLimitsOf(config: ProxyConfig): Partial<ProxyLimits> {
     renewMaxMs: config.renewMaxTimeMillis,
     pollingMinMs: config.grpcClientConsumerMinLongPollingTimeoutMillis,
     pollingMaxMs: config.grpcClientConsumerMaxLongPollingTimeoutMillis,
+  }
+}
+
+/** Returns the limits of the gRPC port that a configuration sets. */
+export function grpcLimitsOf(config: ProxyConfig): { messageBytesMax: number; streamsMax: number } {
+  const ceiling = limitKeys.grpcMaxConcurrentCallsPerConnection.default
+  return {
+    messageBytesMax: config.grpcMaxInboundMessageSize,
+    streamsMax: Math.min(config.grpcMaxConcurrentCallsPerConnection, ceiling),
   }
 }
 

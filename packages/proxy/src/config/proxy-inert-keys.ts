@@ -149,12 +149,9 @@ export const proxyInertKeys: readonly ConfigKey[] = [
   ]),
   ...inertKeys('later', 'This setting affects clients, but its value is fixed in the proxy.', [
     ['enableMessageBodyEmptyCheck', 'bool', true],
-    ['grpcMaxConcurrentCallsPerConnection', 'int', 2147483647],
     ['maxLiteTopicSize', 'int', 64],
     ['maxLiteRenewNumPerChannel', 'int', 100],
     ['maxSyncLiteSubscriptionRate', 'int', 5000],
-    ['useDelayLevel', 'bool', false],
-    ['messageDelayLevel', 'string', '1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h'],
     ['traceOn', 'bool', false],
     ['sendLatencyEnable', 'bool', false],
     ['startDetectorEnable', 'bool', false],

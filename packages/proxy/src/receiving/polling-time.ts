@@ -25,10 +25,10 @@ export function pollingMs(
 
 /** Returns the invisible time of the messages. Throws ILLEGAL_INVISIBLE_TIME. */
 export function receiveInvisibleMs(request: ReceiveMessageRequest, limits: ProxyLimits): number {
-  const hasOwnTime =
-    !limits.renewsMessages && (request.invisibleDuration ?? 0) >= limits.invisibleMinMs
-  if (request.autoRenew && !hasOwnTime) return limits.pushInvisibleMs
-  return checkInvisibleMs(request.invisibleDuration ?? 0, limits.invisibleMinMs, limits)
+  const ms = request.invisibleDuration ?? 0
+  const isValid = ms >= limits.invisibleMinMs && ms <= limits.invisibleMaxMs
+  if (request.autoRenew && (limits.renewsMessages || !isValid)) return limits.pushInvisibleMs
+  return checkInvisibleMs(ms, limits.invisibleMinMs, limits)
 }
 
 /** Throws ILLEGAL_INVISIBLE_TIME. */

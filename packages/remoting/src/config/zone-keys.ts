@@ -5,6 +5,7 @@ export const zoneKeys = {
   zone: {
     type: 'string',
     default: '',
+    lenient: true,
     own: true,
     why: "Apache's servers read only ROCKETMQ_ZONE and -Drocketmq.zone, which also set this.",
     help: 'Zone of the server. Clients in zone mode use only the masters of their own zone.',

@@ -53,7 +53,7 @@ import { examineReplicaLogs } from './replica-log-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkRetention } from './retention-checks.ts'
 import { checkClock, checkDisk, checkVersions, type RuntimeInfo } from './runtime-checks.ts'
-import { checkUnsupportedSettings, checkZones } from './settings-checks.ts'
+import { checkUnsupportedSettings, checkZones, examineOtherSettings } from './settings-checks.ts'
 import { examineStableAddresses } from './stable-address-checks.ts'
 
 const START_NAMESERVER =
@@ -78,6 +78,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   const agree = checkAgreement(infos)
   if (agree !== null) checks.push(agree)
   if (infos.length === 0) return checks
+  checks.push(...(await examineOtherSettings(deps.admin.transport, infos)))
   const views = infos.map(({ info }) => info)
   const absent = checkAbsent(views)
   const brokers = await deps.admin.cluster.brokers()
@@ -309,7 +310,7 @@ async function examineBroker(deps: ExamineDeps, broker: AddressedBroker): Promis
   checks.push(...checkRejectedTables(target, runtime.get(REJECTED_TABLES_KEY)))
   checks.push(...checkDamage(target, runtime), ...checkScrub(broker, runtime))
   checks.push(...checkLoad(target, runtime), ...checkClientIds(target, runtime))
-  if (isApogee(runtime)) checks.push(...checkUnsupportedSettings({ ...broker, config }))
+  if (isApogee(runtime)) checks.push(...checkUnsupportedSettings({ ...broker, config }, runtime))
   const software = softwareOf(runtime)
   if (software !== null) checks.push(ok('versions', target, `runs ${software}`))
   return { checks, runtime, config }

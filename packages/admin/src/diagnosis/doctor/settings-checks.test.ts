@@ -1,6 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import { BrokerConfig } from '@apogee/broker'
+import { RequestCode } from '@apogee/protocol'
 import { MigrationWorld } from '../../testing/migration-world.ts'
 import { examine } from './examine.ts'
 import { checkUnsupportedSettings } from './settings-checks.ts'
@@ -51,4 +52,21 @@ test('migrate check reports them for any broker, and doctor for Apogee brokers, 
   match((await world.check()).failed, /^settings: timerStopEnqueue=true has no effect.*$/)
   world.apache.clear()
   match(await findings(), /^problem: timerStopEnqueue=true has no effect/)
+})
+
+test('migrate check reports clusterTest of an Apache NameServer', async () => {
+  const world = await MigrationWorld.pair()
+  const { transport } = world.admin
+  const invoke = transport.invoke.bind(transport)
+  transport.invoke = async (address, request, timeoutMs) => {
+    const response = await invoke(address, request, timeoutMs)
+    if (request.code === RequestCode.GET_NAMESRV_CONFIG)
+      return { ...response, body: Buffer.from('clusterTest=true') }
+    if (request.code !== RequestCode.GET_BROKER_CLUSTER_INFO) return response
+    return {
+      ...response,
+      body: Buffer.from(String(response.body).replace('knownBrokers', 'other')),
+    }
+  }
+  match((await world.check()).failed, /^settings: clusterTest=true has no effect.*$/)
 })

@@ -1,6 +1,11 @@
-// Finds broker settings that would change what applications observe, but do not take effect. It sends no request.
-import type { ClusterInfo } from '@apogee/protocol'
+// Finds settings that would change what applications observe, but do not take effect.
+import { type ClusterInfo, decodeSettingList, RequestCode } from '@apogee/protocol'
+import { tryEach } from '../../operations/answers.ts'
+import { registeredProxies } from '../../operations/cluster-servers.ts'
+import { configAt } from '../../operations/server-config.ts'
+import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { brokerTarget, type Check, type ConfiguredBroker, problem, warning } from './check.ts'
+import type { RuntimeInfo } from './runtime-checks.ts'
 
 const INT_MAX = 2 ** 31 - 1
 const isTrue = (text: string): boolean => text.toLowerCase() === 'true'
@@ -28,17 +33,76 @@ const UNSUPPORTED: readonly (readonly [string, (text: string) => boolean, string
     'only timerMessagesMax limits timer messages',
   ],
   ['timerStopEnqueue', isTrue, 'timer messages are still delivered'],
+  // Proxy
+  ['enableMessageBodyEmptyCheck', (text) => !isTrue(text), 'empty bodies are rejected'],
+  [
+    'maxLiteRenewNumPerChannel',
+    (text) => Number(text) < 100,
+    'it does not limit unacknowledged lite messages',
+  ],
+  [
+    'maxLiteTopicSize',
+    (text) => Number(text) !== 64,
+    'the limit for the name of a lite topic is 64 characters',
+  ],
+  [
+    'maxSyncLiteSubscriptionRate',
+    (text) => Number(text) < 5000,
+    'lite subscriptions are not throttled',
+  ],
+  ['metricCollectorMode', (text) => /^(?:on|proxy)$/i.test(text), 'gRPC SDKs export no metrics'],
+  ['sendLatencyEnable', isTrue, 'the proxy does not avoid slow brokers'],
+  // NameServer
+  ['clusterTest', isTrue, 'unknown topics are not looked up in another environment'],
+  // Java property
+  ['com.rocketmq.remoting.frameMaxLength', isPositive, 'frames are limited to 16 MiB'],
 ]
 
 /** Checks an Apogee broker, or an Apache broker that Apogee is to replace. */
-export function checkUnsupportedSettings(broker: ConfiguredBroker): Check[] {
+export function checkUnsupportedSettings(broker: ConfiguredBroker, runtime?: RuntimeInfo): Check[] {
+  const ofProcess = decodeSettingList(runtime?.get('unsupportedSettings') ?? '')
+  return checkServerSettings(brokerTarget(broker), new Map([...broker.config, ...ofProcess]))
+}
+
+/** Checks Apogee's NameServers and their standalone proxies. Other checks report a server that fails or denies access. */
+export async function examineOtherSettings(
+  transport: AdminTransport,
+  nameservers: readonly { address: string; info: ClusterInfo }[],
+): Promise<Check[]> {
+  const ofApogee = nameservers.filter(({ info }) => info.knownBrokers !== undefined)
+  const addresses = ofApogee.map(({ address }) => address)
+  const [own, lists] = await Promise.all([
+    tryEach(addresses, String, async (address) =>
+      checkServerSettings(
+        address,
+        await configAt(transport, address, RequestCode.GET_NAMESRV_CONFIG),
+      ),
+    ),
+    tryEach(addresses, String, (address) => registeredProxies(transport, address)),
+  ])
+  const proxies = lists.results.flatMap((list) => list.proxies)
+  const distinct = new Map(proxies.map((one) => [JSON.stringify(one), one]))
+  const ofProxies = [...distinct.values()].flatMap(({ grpcAddress, host, unsupportedSettings }) =>
+    checkServerSettings(
+      `proxy ${grpcAddress ?? host}`,
+      decodeSettingList(unsupportedSettings ?? ''),
+    ),
+  )
+  return [...own.results.flat(), ...ofProxies]
+}
+
+/** Checks the settings of a broker, proxy or NameServer. */
+export function checkServerSettings(
+  target: string,
+  settings: ReadonlyMap<string, string>,
+): Check[] {
   return UNSUPPORTED.flatMap(([key, isRequested, consequence]) => {
-    const value = broker.config.get(key)
+    const value = settings.get(key)
     if (value === undefined || !isRequested(value)) return []
     const text = `${key}=${value} has no effect in Apogee: ${consequence}`
     const hint =
-      'make sure that no application relies on it, then remove the setting and restart the broker'
-    return problem('settings', brokerTarget(broker), text, hint)
+      'make sure that no application relies on it, then remove the setting and restart the server'
+    return problem('settings', target, text, hint)
   })
 }
 

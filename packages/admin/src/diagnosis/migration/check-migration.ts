@@ -9,7 +9,7 @@ import { configAt } from '../../operations/server-config.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
 import { brokerTarget, type Check, ok, problem, skipped, warning } from '../doctor/check.ts'
 import { type ExamineDeps, examine } from '../doctor/examine.ts'
-import { checkUnsupportedSettings } from '../doctor/settings-checks.ts'
+import { checkServerSettings, checkUnsupportedSettings } from '../doctor/settings-checks.ts'
 import {
   awaitReplica,
   hasLightQueues,
@@ -56,6 +56,8 @@ export interface MigrationDeps extends ExamineDeps {
   readonly copy?: Admin | undefined
   readonly newConfig?: NewConfig | undefined
   readonly oldStore?: OldStore | undefined
+  /** The file of an Apache proxy, which cannot be asked for its settings. */
+  readonly proxyConfig?: { path: string; unsupported: ReadonlyMap<string, string> } | undefined
   /** The options that select this cluster, for the printed commands. */
   readonly connection: readonly string[]
   /** Judges the settings that a running Apache broker reports. */
@@ -129,6 +131,10 @@ async function checkCluster(run: Run): Promise<SetReport[]> {
     if (id === 'versions') continue
     if (AVAILABILITY.test(id) || !others.has(target.split(/[/, ]/)[0]!)) checks.push(check)
   }
+  for (const { address, config } of nameservers.filter((one) => !one.isApogee))
+    checks.push(...checkServerSettings(address, config))
+  if (run.proxyConfig)
+    checks.push(...checkServerSettings(run.proxyConfig.path, run.proxyConfig.unsupported))
   const isClusterMigrated = members.every((one) => isApogee(one?.runtime ?? null))
   if (isClusterMigrated) checks.push(...checkNameservers(nameservers))
   const sets: SetReport[] = []

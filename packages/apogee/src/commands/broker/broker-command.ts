@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import { examples, port } from '../../cli/options.ts'
 import type { BrokerSources } from '../../config/broker-settings.ts'
-import type { PlacedProblem } from '../../config/placed-problem.ts'
+import { type PlacedProblem, unsupportedSettings } from '../../config/placed-problem.ts'
 import type { GrpcSettings } from '../../process/grpc-part.ts'
 import type { ProcessLog } from '../../process/logging.ts'
 import type { ShownConfig } from '../../process/print-config.ts'
@@ -75,6 +75,7 @@ export async function runBroker(
   const sources = await sourcesOf(options, proxy?.access)
   const settings = brokerSettings(sources)
   const problems = [...(proxy?.problems ?? []), ...settings.problems]
+  if (proxy !== undefined) settings.config.unsupported = unsupportedSettings(proxy.problems)
   const format = printFormat(options)
   if (format !== null) {
     const { printConfig } = await import('../../process/print-config.ts')

@@ -1,10 +1,12 @@
-// Reads the files that `migrate check` compares with the running brokers. Both functions throw CONFIG_UNREADABLE.
+// Reads the files that `migrate check` compares with the running brokers. All functions throw CONFIG_UNREADABLE.
 import type { NewConfig } from '@apogee/admin'
 import { checkRaftState, StoppedApacheStore } from '@apogee/broker'
 import { NodeDisk } from '@apogee/env/node'
 import { hostAndPort } from '@apogee/remoting'
 import { readOnlyDisk } from '@apogee/store'
 import { brokerSettings } from '../../config/broker-settings.ts'
+import { unsupportedSettings } from '../../config/placed-problem.ts'
+import { proxySettings } from '../../config/proxy-settings.ts'
 
 /** Also throws RAFT_STATE_OUTDATED, as the start would. */
 export function readNewConfig(path: string, environment: NodeJS.ProcessEnv): NewConfig {
@@ -25,4 +27,12 @@ export function readNewConfig(path: string, environment: NodeJS.ProcessEnv): New
 export function readOldStore(path: string): StoppedApacheStore {
   const { config, entries } = brokerSettings({ environment: {}, path, flags: [] })
   return new StoppedApacheStore(config, entries, new NodeDisk())
+}
+
+export function readProxyConfig(
+  path: string,
+  environment: NodeJS.ProcessEnv,
+): { path: string; unsupported: Map<string, string> } {
+  const { problems } = proxySettings({ environment, path, flags: [] })
+  return { path, unsupported: unsupportedSettings(problems) }
 }

@@ -6,7 +6,7 @@ import type { CliIo } from '../../cli/io.ts'
 import { printableLine } from '../../cli/output/printable.ts'
 import { throwIfInterrupted } from '../../cli/session.ts'
 import { doctorText, ownHosts, resultOf } from '../doctor/doctor.ts'
-import { readNewConfig, readOldStore } from './local-files.ts'
+import { readNewConfig, readOldStore, readProxyConfig } from './local-files.ts'
 import { judgeReportedSettings } from './reported-settings.ts'
 
 export interface MigrateFlags extends ConnectionFlags {
@@ -15,6 +15,7 @@ export interface MigrateFlags extends ConnectionFlags {
   readonly againstContext?: string
   readonly newConfig?: string
   readonly oldConfig?: string
+  readonly proxyConfig?: string
   readonly timeout?: string
   readonly output: 'text' | 'json'
   readonly verbose?: boolean
@@ -29,6 +30,8 @@ export async function migrateCheck(
   const newConfig =
     flags.newConfig === undefined ? undefined : readNewConfig(flags.newConfig, io.environment)
   const oldStore = flags.oldConfig === undefined ? undefined : readOldStore(flags.oldConfig)
+  const proxyConfig =
+    flags.proxyConfig === undefined ? undefined : readProxyConfig(flags.proxyConfig, io.environment)
   const admin = await openAdmin(flags, io.environment)
   const copy = await openCopy(io, flags)
   const close = (): Promise<unknown> => Promise.all([admin.close(), copy?.close()])
@@ -45,6 +48,7 @@ export async function migrateCheck(
       timeoutMs,
       newConfig,
       oldStore,
+      proxyConfig,
       brokerName: flags.broker ?? (newConfig ?? oldStore)?.config.get('brokerName'),
       connection: connectionWords(io, flags),
       judgeSettings: judgeReportedSettings,

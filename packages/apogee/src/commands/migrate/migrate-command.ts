@@ -28,6 +28,7 @@ running cluster, and print its migration steps. Changes nothing.`,
     )
     .option('--new-config <file>', 'compare the file that Apogee will start with')
     .option('--old-config <file>', "compare with the store in a stopped Apache master's file")
+    .option('--proxy-config <file>', "check an Apache proxy's rmq-proxy.json")
     .option('--timeout <span>', 'request timeout (default: 5s, and 30s for tables)')
   addConnectionOptions(check)
     .optionsGroup('Output:')

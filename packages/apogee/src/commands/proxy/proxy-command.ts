@@ -161,11 +161,11 @@ async function runLocal(
 
 /** Leaves out what has its default, if the broker has a setting of its own for it. */
 async function grpcSettings({ config, entries }: ProxySettings): Promise<GrpcSettings> {
-  const { proxyLimitsOf } = await import('@apogee/proxy/config')
+  const { grpcLimitsOf, proxyLimitsOf } = await import('@apogee/proxy/config')
   const { bodySizeMax, delayMaxMs, ...limits } = proxyLimitsOf(config)
   if (entries.has('maxMessageSize')) Object.assign(limits, { bodySizeMax })
   if (entries.has('maxDelayTimeMills')) Object.assign(limits, { delayMaxMs })
-  const server = { messageBytesMax: config.grpcMaxInboundMessageSize }
+  const server = grpcLimitsOf(config)
   const host = entries.has('bindAddress') ? { host: config.bindAddress } : {}
   return { limits, server, secondPort: config.remotingListenPort, ...host }
 }
