@@ -90,5 +90,6 @@ describe('outages', { concurrency: 2 }, () => {
   }
   testProgram([newest('grpc'), 'proxied', 'election'], startRaftGroup, {
     received: 'async, before, sync',
+    'received by the waiting call': '1',
   })
 })

@@ -49,6 +49,14 @@ public final class App extends Run {
         return consume(group, topic, new FilterExpression("*"), handler);
     }
 
+    SimpleConsumer simpleConsumer(String group, String topic) throws Exception {
+        SimpleConsumer consumer = PROVIDER.newSimpleConsumerBuilder().setClientConfiguration(configuration())
+            .setConsumerGroup(name(group)).setSubscriptionExpressions(Map.of(topic, new FilterExpression("*")))
+            .setAwaitDuration(Duration.ofSeconds(10)).build();
+        clients.add(consumer);
+        return consumer;
+    }
+
     List<String> receive(String group, String topic, int count) throws Exception {
         return await(count, consume(group, topic, one -> true));
     }

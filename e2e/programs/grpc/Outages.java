@@ -2,6 +2,7 @@ package programs;
 
 import static programs.App.*;
 
+import java.time.Duration;
 import java.util.TreeSet;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.apache.rocketmq.client.apis.producer.Producer;
@@ -12,10 +13,16 @@ public final class Outages {
         String topic = app.topic("orders");
         Producer producer = app.producer(topic);
         producer.send(message(topic, "before").build());
+        var simple = app.simpleConsumer("audit", topic);
+        var held = simple.receive(1, Duration.ofMinutes(5)).get(0);
         app.operator("kill");
+        var acknowledgment = simple.ackAsync(held);
+        var next = simple.receiveAsync(1, Duration.ofMinutes(5));
         var async = producer.sendAsync(message(topic, "async").build());
         producer.send(message(topic, "sync").build());
         async.get();
+        acknowledgment.get();
+        app.observe("received by the waiting call", next.get().size());
         // A send that is repeated at the new leader can be stored twice.
         var bodies = app.consume("billing", topic, one -> true);
         app.await("three messages", () -> new TreeSet<>(bodies).size() == 3);
