@@ -70,3 +70,10 @@ test('migrate check reports clusterTest of an Apache NameServer', async () => {
   }
   match((await world.check()).failed, /^settings: clusterTest=true has no effect.*$/)
 })
+
+test('enableMultiDispatch is a problem only on an Apogee broker', () => {
+  const config = new Map([['enableMultiDispatch', 'true']])
+  const broker = { address: 'a:1', brokerId: 0, brokerName: 'a', clusterName: 'c', config }
+  deepEqual(checkUnsupportedSettings(broker), [])
+  equal(checkUnsupportedSettings(broker, new Map())[0]?.status, 'problem')
+})

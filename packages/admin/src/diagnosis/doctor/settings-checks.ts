@@ -23,6 +23,11 @@ const UNSUPPORTED: readonly (readonly [string, (text: string) => boolean, string
   ],
   ['disableConsumeIfConsumerReadSlowly', isTrue, 'groups that fall behind keep consuming'],
   ['disappearTimeAfterStart', isPositive, 'a broker gets traffic as soon as it has started'],
+  [
+    'enableMultiDispatch',
+    isTrue,
+    'producers cannot send to light message queues (LMQ); lite topics work without it',
+  ],
   ['filterServerNums', isPositive, 'class filters do not run'],
   ['filterSupportRetry', isTrue, 'retries are delivered even if they no longer match the filter'],
   ['maxMsgsNumBatch', (text) => Number(text) > 64, 'a query by key returns at most 64 messages'],
@@ -58,10 +63,13 @@ const UNSUPPORTED: readonly (readonly [string, (text: string) => boolean, string
   ['com.rocketmq.remoting.frameMaxLength', isPositive, 'frames are limited to 16 MiB'],
 ]
 
-/** Checks an Apogee broker, or an Apache broker that Apogee is to replace. */
+/** Checks an Apogee broker with its `runtime`, or an Apache broker that Apogee is to replace. */
 export function checkUnsupportedSettings(broker: ConfiguredBroker, runtime?: RuntimeInfo): Check[] {
   const ofProcess = decodeSettingList(runtime?.get('unsupportedSettings') ?? '')
-  return checkServerSettings(brokerTarget(broker), new Map([...broker.config, ...ofProcess]))
+  const settings = new Map([...broker.config, ...ofProcess])
+  // Apache's broker also needs this for lite topics, so `migrate check` looks for its light queues instead.
+  if (runtime === undefined) settings.delete('enableMultiDispatch')
+  return checkServerSettings(brokerTarget(broker), settings)
 }
 
 /** Checks Apogee's NameServers and their standalone proxies. Other checks report a server that fails or denies access. */

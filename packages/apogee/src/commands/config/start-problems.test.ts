@@ -28,7 +28,7 @@ const WITHOUT_NOTE = {
     drainLingerMillis haHousekeepingInterval haTakeBackTimeout haMetadataIntervalMs dLegerStopForwardMillis grpcClientExpiredMillis`,
   'limits load, which a file does not show': `topicsMax queuesMax groupsMax parkedPullsMax parkedPullsPerConnectionMax
     filterExpressionSizeMax timerMessagesMax transactionsPendingMax offsetsMax registrationsPerConnectionMax connectionsMax
-    connectionsPerAddressMax connectionMemoryMax kvConfigBytesMax brokersMax`,
+    connectionsPerAddressMax connectionMemoryMax kvConfigBytesMax brokersMax grpcMaxConcurrentCallsPerConnection`,
 }
 
 async function check(
