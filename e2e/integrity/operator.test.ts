@@ -2,6 +2,7 @@
 import { deepEqual } from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { Breach } from '@apogee/base/testing/breach'
 import { SECURED } from '@apogee/broker/testing'
 import { nodeEnv } from '@apogee/env/node'
 import {
@@ -97,6 +98,9 @@ async function run(release: Release, { other, ...given }: Case): Promise<string[
   )
   try {
     return (await sequence.run()).map(({ text }) => text)
+  } catch (error) {
+    if (error instanceof Breach) return [error.message]
+    throw error
   } finally {
     await sequence.trial.session.close()
     await cluster.kill()
@@ -106,10 +110,7 @@ async function run(release: Release, { other, ...given }: Case): Promise<string[
 describe('the checkout delivers every message and keeps every table', { concurrency: 2 }, () => {
   for (const [title, one] of Object.entries(CASES).filter(([name]) => isSelected(name))) {
     test(title, async (t) => {
-      const [now, before] = await Promise.all([
-        run('checkout', one),
-        run('0.7.0', one).catch((error: Error) => [error.message]),
-      ])
+      const [now, before] = await Promise.all([run('checkout', one), run('0.7.0', one)])
       t.diagnostic(`0.7.0 has ${before.length} problems: ${before.slice(0, 3).join('; ')}`)
       deepEqual(now, [])
     })
