@@ -224,7 +224,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'checkpoint-runs-ahead',
     simulator: 'cluster:multi-master',
-    seed: 184,
+    seed: 186,
     what: 'a checkpoint speaks of queues that are not on the disk (rocketmq#678)',
     file: `${STORE}/lifecycle/checkpointing.ts`,
     find: 'dispatchedThrough: this.dispatchedThrough()',
