@@ -1,6 +1,5 @@
 // A Java application on default settings that sends and consumes every kind of message until it is stopped.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isTimingRun } from '@apogee/base/testing'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram, CommandArguments } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
@@ -76,7 +75,7 @@ export class Application {
       version: is5 ? rocketmqVersions.current : rocketmqVersions.last4,
       namesrvAddr: site.namesrvAddr,
       dir: site.dir,
-      args: { defaults: true, ...(isTimingRun() ? {} : { sendTimeoutMs: 15_000 }) },
+      args: { defaults: true },
     })
     const application = new Application(java, is5)
     // These keep waiting in the first log file, behind the progress of all later messages.

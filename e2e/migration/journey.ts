@@ -25,10 +25,11 @@ import {
   seconds,
   writePause,
 } from './direct-writes.ts'
-import { type ApacheVersion, Site } from './site.ts'
+import { type ApacheVersion, type Member, Site } from './site.ts'
 
 const LOG_FILE_BYTES = 2 << 20
-const SMALL_FILES: BrokerConf = {
+export const JOURNEY_CONF: BrokerConf = {
+  ...APPLICATION_CONF,
   mappedFileSizeCommitLog: LOG_FILE_BYTES,
   maxMessageSize: LOG_FILE_BYTES / 2,
   maxHashSlotNum: 10_000,
@@ -43,6 +44,8 @@ export class Journey {
   private readonly t: TestContext
   private readonly application: Application
   private readonly pausesMs = new Map<string, number>()
+  /** The part of the current switch that the bound on its pause excludes. */
+  private shutdownMs = 0
 
   private constructor(t: TestContext, site: Site, application: Application) {
     this.t = t
@@ -58,7 +61,7 @@ export class Journey {
   ): Promise<Journey> {
     const site = await Site.create(
       version,
-      confs.map((conf) => ({ ...APPLICATION_CONF, ...SMALL_FILES, ...conf })),
+      confs.map((conf) => ({ ...JOURNEY_CONF, ...conf })),
     )
     await Promise.all(site.members.map((member) => site.start(member, 'apache')))
     const { address } = await site.master()
@@ -92,6 +95,14 @@ export class Journey {
     await running.stop()
   }
 
+  /** Signals the members in this order, and waits for all to exit. */
+  async stopApache(...members: Member[]): Promise<void> {
+    const startMs = performance.now()
+    await Promise.all(members.map((one) => this.site.stop(one)))
+    this.shutdownMs = performance.now() - startMs
+    this.t.diagnostic(`Apache's shutdown took ${seconds(this.shutdownMs)}`)
+  }
+
   /** Runs a step that replaces the master, waits for the application to recover, and reports what the step has cost. */
   async switchMaster(name: string, action: () => Promise<void>): Promise<void> {
     const { application, site, t } = this
@@ -110,7 +121,8 @@ export class Journey {
         `deliveries for ${gap(consumed, 'plain')} (ordered ${gap(consumed, 'ordered-a')}); ` +
         `duplicates: ${countByStream(repeats)}`,
     )
-    this.pausesMs.set(name, pauseMs)
+    this.pausesMs.set(name, pauseMs - this.shutdownMs)
+    this.shutdownMs = 0
     const { address } = await site.master()
     await assertOffsetKept(address)
     await fill(address, LOG_FILE_BYTES)

@@ -1,16 +1,27 @@
 // Follows the recommended paths of docs/operating/migrating.md: rehearse, check, switch and roll back.
 
-import { ok } from 'node:assert/strict'
+import { equal, ok, rejects } from 'node:assert/strict'
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, type TestContext, test } from 'node:test'
 import { apogeeCommand } from '../harness/apogee.ts'
 import { endAllProcesses, freePorts } from '../harness/processes.ts'
+import { RawClient } from '../harness/raw-client.ts'
 import { type BrokerConf, writeConf } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import { isSelected } from '../programs/driver.ts'
-import { seconds } from './direct-writes.ts'
-import { Journey } from './journey.ts'
-import { APACHE_VERSIONS, type ApacheVersion, BROKER_NAME, type Member, type Site } from './site.ts'
+import { JOURNEY_CONF, Journey } from './journey.ts'
+import {
+  APACHE_VERSIONS,
+  type ApacheVersion,
+  BROKER_NAME,
+  type Member,
+  type Site,
+  STEP_MS,
+} from './site.ts'
+
+/** The request of `mqadmin switchTimerEngine`. */
+const SWITCH_TIMER_ENGINE = 5001
 
 /** Checks the configuration for the member's next start. */
 async function configure(site: Site, member: Member, conf: BrokerConf): Promise<void> {
@@ -18,6 +29,12 @@ async function configure(site: Site, member: Member, conf: BrokerConf): Promise<
   const file = writeConf(member.dir, 'apogee-broker.conf', member.conf)
   await apogeeCommand(['config', 'check', file])
   await site.check('--new-config', file)
+}
+
+async function restoreBackup(site: Site, store: string): Promise<void> {
+  const backup = join(site.dir, 'backup')
+  await site.command('backup', '-b', BROKER_NAME, '--to', backup)
+  await apogeeCommand(['restore', backup, '--store', store])
 }
 
 async function fromPair(t: TestContext, version: ApacheVersion): Promise<void> {
@@ -29,11 +46,7 @@ async function fromPair(t: TestContext, version: ApacheVersion): Promise<void> {
   const [master, slave] = site.members as [Member, Member]
 
   await site.check()
-  await journey.rehearse(async (store) => {
-    const backup = join(site.dir, 'backup')
-    await site.command('backup', '-b', BROKER_NAME, '--to', backup)
-    await apogeeCommand(['restore', backup, '--store', store])
-  })
+  await journey.rehearse((store) => restoreBackup(site, store))
   for (const member of site.members) await configure(site, member, member.conf)
 
   await site.replace(slave, 'apogee')
@@ -79,9 +92,7 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
   await journey.switchMaster('to Apogee', async () => {
     const last = await site.master()
     copyFileSync(join(last.dir, 'broker.conf'), oldConfig)
-    const stopMs = performance.now()
-    await Promise.all([...members.filter((one) => one !== last), last].map((one) => site.stop(one)))
-    t.diagnostic(`Apache's shutdown took ${seconds(performance.now() - stopMs)}`)
+    await journey.stopApache(...members.filter((one) => one !== last), last)
     await Promise.all(
       members.map(async (member) => {
         await convert(member, newStore(member))
@@ -106,13 +117,66 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
   await journey.finish()
 }
 
+async function fromRocksDb(t: TestContext, version: ApacheVersion): Promise<void> {
+  const rocksDb = {
+    storeType: 'defaultRocksDB',
+    timerRocksDBEnable: true,
+    timerStopEnqueue: true,
+    transRocksDBEnable: true,
+    transWriteOriginTransHalfEnable: false,
+  }
+  const journey = await Journey.start(t, version, [rocksDb])
+  const { site } = journey
+  const master = site.members[0]!
+
+  await rejects(site.check(), /Do not continue/)
+  const client = await RawClient.connect(master.address)
+  equal((await client.request(SWITCH_TIMER_ENGINE, { E_T: 'F' })).code, 0)
+  client.close()
+  await site.command(
+    'broker',
+    'set-config',
+    'transWriteOriginTransHalfEnable',
+    'true',
+    '-b',
+    master.address,
+    '--yes',
+  )
+  await until('the transactions in RocksDB are decided', STEP_MS, () =>
+    site.check().then(() => true),
+  )
+  await journey.rehearse((store) => restoreBackup(site, store))
+
+  const successor = await site.add(JOURNEY_CONF)
+  const plain = successor.conf
+  successor.conf = { ...plain, ...rocksDb, brokerRole: 'SLAVE', brokerId: 1 }
+  await site.start(successor, 'apogee')
+  await site.replicated()
+  await site.check()
+  await site.prepareStop()
+  await journey.switchMaster('to Apogee', async () => {
+    await journey.stopApache(master)
+    await site.check('--old-config', join(master.dir, 'broker.conf'))
+    successor.conf = { ...plain, ...rocksDb }
+    await site.replace(successor, 'apogee')
+  })
+
+  successor.conf = plain
+  await journey.switchMaster('back to Apache', () => site.replace(successor, 'apache'))
+  await journey.finish()
+}
+
 const cases = Object.entries({ pair: fromPair, dledger: fromDLedger })
   .flatMap(([name, run]) =>
     APACHE_VERSIONS.map((version) => ({ title: `${name} ${version}`, run, version })),
   )
+  .concat({ title: 'rocksdb 5.5', run: fromRocksDb, version: '5.5' })
   .filter(({ title }) => isSelected(title))
 const isPauseSelected = APACHE_VERSIONS.some((version) => isSelected(`pause ${version}`))
-ok(cases.length > 0 || isPauseSelected, 'APOGEE_CASE must be pair, dledger, pause, 4.9 or 5.5')
+ok(
+  cases.length > 0 || isPauseSelected,
+  'APOGEE_CASE must be pair, dledger, rocksdb, pause, 4.9 or 5.5',
+)
 
 afterEach(endAllProcesses)
 

@@ -48,23 +48,28 @@ export class Site {
   /** Starts an Apache NameServer, and reserves a directory and ports for a broker with each configuration. */
   static async create(version: ApacheVersion, confs: readonly BrokerConf[]): Promise<Site> {
     const site = new Site(version, await freePorts(1))
-    const shared = {
+    for (const conf of confs) await site.add(conf)
+    site.namesrv = await site.startNamesrv('apache')
+    return site
+  }
+
+  /** Reserves a directory and ports for another broker. */
+  async add(own: BrokerConf): Promise<Member> {
+    const brokerConf = {
       brokerName: BROKER_NAME,
-      namesrvAddr: site.namesrvAddr,
+      namesrvAddr: this.namesrvAddr,
       grpcServerPort: -1,
       // Apache's default, on which the duration of its shutdown depends.
       reviveQueueNum: 8,
+      ...own,
     }
-    for (const [index, own] of confs.entries()) {
-      const id = `n${index}`
-      const dir = join(site.dir, id)
-      const ports = { namesrv: site.namesrvPort, broker: (await freePorts(8)) + 2 }
-      const brokerConf = { ...shared, ...own }
-      const conf = commonBrokerConf({ dir, brokerConf }, ports, join(dir, 'store'))
-      site.members.push({ id, dir, address: `127.0.0.1:${ports.broker}`, conf })
-    }
-    site.namesrv = await site.startNamesrv('apache')
-    return site
+    const id = `n${this.members.length}`
+    const dir = join(this.dir, id)
+    const ports = { namesrv: this.namesrvPort, broker: (await freePorts(8)) + 2 }
+    const conf = commonBrokerConf({ dir, brokerConf }, ports, join(dir, 'store'))
+    const member = { id, dir, address: `127.0.0.1:${ports.broker}`, conf }
+    this.members.push(member)
+    return member
   }
 
   /** Runs an `apogee` command against the cluster. Rejects unless it exits with 0. */

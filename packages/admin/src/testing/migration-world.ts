@@ -49,9 +49,9 @@ export class MigrationWorld extends AdminWorld {
     await this.settle(admin.offsets.commit(group, queue, offset))
   }
 
-  async sendWith(properties: Record<string, string>, bytes = 1): Promise<void> {
+  async sendWith(properties: Record<string, string>, bytes = 1, topic = 'orders'): Promise<void> {
     const message = {
-      topic: 'orders',
+      topic,
       body: Buffer.alloc(bytes),
       properties: new Map(Object.entries(properties)),
     }

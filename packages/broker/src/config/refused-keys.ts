@@ -2,6 +2,7 @@ import { ROCKSDB_SETTINGS } from '@apogee/protocol'
 import { type ConfigKey, inertKeys, refusedKeys } from '@apogee/remoting'
 
 const DRAIN = 'Drain such a broker, as described in docs/operating/migrating.md.'
+const MOVE = 'See "From RocksDB" in docs/operating/migrating.md.'
 
 type Row = Parameters<typeof inertKeys>[2][number]
 
@@ -47,21 +48,21 @@ export const brokerRefusedKeys: readonly ConfigKey[] = [
   ),
   ...unlessNamed(
     ['storeType', 'string', 'default'],
-    `Queues and tables in RocksDB are not read, so messages, topics and offsets can be missing. ${DRAIN}`,
+    `Queues and tables in RocksDB are not read, so messages, topics and offsets can be missing. ${MOVE}`,
     (text) => !typesIn(text).includes('defaultrocksdb'),
   ),
   ...unlessNamed(
     ['combineCQLoadingCQTypes', 'string', 'default;defaultRocksDB'],
-    `Queues that are kept only in RocksDB are not read, so messages can be missing. ${DRAIN}`,
+    `Queues that are kept only in RocksDB are not read, so messages can be missing. ${MOVE}`,
     (text) => typesIn(text).includes('default'),
   ),
   ...unlessNamed(
     ['combineCQUseRocksdbForLmq', 'bool', false],
-    `Queues of lite topics in RocksDB are not read, so their messages can be missing. ${DRAIN}`,
+    `Queues of lite topics in RocksDB are not read, so their messages can be missing. ${MOVE}`,
   ),
   ...unlessNamed(
     ['configManagerVersion', 'string', 'v1'],
-    `Topics, groups and offsets in RocksDB (v2) are not read, so they would be missing. ${DRAIN}`,
+    `Topics, groups and offsets in RocksDB (v2) are not read, so they would be missing. ${MOVE}`,
     (text) => text.toLowerCase() !== 'v2',
   ),
   ...unlessNamed(

@@ -143,7 +143,7 @@ function rocksDbTables(content: string, setting: string): Inspect {
       ? warning(
           `${text}: Apogee uses only the JSON files in config/, so check that they are current`,
         )
-      : firstStart(store, `${text}: ${DRAIN}`)
+      : firstStart(store, `${text}: see "From RocksDB" in docs/operating/migrating.md`)
   }
 }
 

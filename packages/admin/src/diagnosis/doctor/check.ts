@@ -73,6 +73,7 @@ type CheckId =
   | 'data-settings'
   | 'new-config'
   | 'old-store'
+  | 'rocksdb'
 
 /** Returns the target of a check of one broker. Scripts read it in the JSON output. */
 export function brokerTarget(broker: {

@@ -53,8 +53,11 @@ test('the next step follows the members that run Apogee, and only reads are sent
 
 test('a rejected setting, a lagging slave, and hung or dead servers do not pass', async () => {
   const world = await MigrationWorld.pair()
-  const refusal = { code: 'X', severity: 'error', key: 'storeType', message: 'no' } as const
-  match((await world.check({ judgeSettings: () => [refusal] })).failed, /settings: storeType/)
+  const refusal = { code: 'X', severity: 'error', key: 'lockInStrictMode', message: 'no' } as const
+  match(
+    (await world.check({ judgeSettings: () => [refusal] })).failed,
+    /settings: lockInStrictMode/,
+  )
   world.reported.set('commitLogMaxOffset', '1')
   match((await world.check()).failed, /still lacks the last \d+ bytes/)
   world.machineAt(BROKER_2).pause()

@@ -1,6 +1,6 @@
 // Runs `apogee migrate check`. A server that fails becomes a skipped check, which does not pass.
 
-import { RequestCode } from '@apogee/protocol'
+import { RequestCode, ROCKSDB_SETTINGS } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
 import { AdminError, AdminErrorCode, problemOf } from '../../admin-error.ts'
 import { inParallel } from '../../operations/answers.ts'
@@ -33,6 +33,7 @@ import {
   topologyOf,
 } from './facts.ts'
 import { checkOldStore, checkUncompared } from './old-store-checks.ts'
+import { checkRocksDb } from './rocksdb-checks.ts'
 import {
   type Backlog,
   backlogOf,
@@ -47,7 +48,7 @@ import {
 } from './set-checks.ts'
 import { checkNewConfig, checkReplicaSettings } from './setting-checks.ts'
 import type { Situation, Step } from './step-parts.ts'
-import { isLastCheck, stepsOf } from './steps.ts'
+import { isLastCheck, stepsOf, stepsWithoutMaster } from './steps.ts'
 import { type ClientVersion, checkClients, clientVersions } from './tested-clients.ts'
 
 export interface MigrationDeps extends ExamineDeps {
@@ -116,6 +117,9 @@ async function checkCluster(run: Run): Promise<SetReport[]> {
   if (brokers === null) return []
   const copies = copy && (await attempt('copy', 'copy', () => copy.cluster.targets({})))
   const names = selectedNames(run, brokers, copies ?? [])
+  const selected = brokers.filter(({ brokerName }) => brokerName === run.brokerName)
+  if (run.oldStore && awaitsPromotion(selected, run.oldStore))
+    return await checkSuccessors(run, selected, run.oldStore)
   const [members, nameservers, findings] = await Promise.all([
     inParallel(brokers, (one) =>
       attempt('settings', brokerTarget(one), () => readMember(admin, one)),
@@ -214,11 +218,7 @@ async function checkSet(
   const { master, members } = situation
   const name = master.brokerName
   const first = checks.length
-  for (const one of members.filter(({ runtime }) => !isApogee(runtime)))
-    checks.push(
-      ...checkSettings(one, run.judgeSettings(one.config)),
-      ...checkUnsupportedSettings(one),
-    )
+  const { usesRocksDb } = checkApacheSettings(run, master, members)
   checks.push(...checkMembers(master, members), ...checkReplicaSettings(master, members))
   if (run.newConfig) checks.push(...checkNewConfig(run.newConfig, master, members))
   const store = await attempt('backlog', name, () => readStore(admin, master))
@@ -237,6 +237,7 @@ async function checkSet(
   const steps = stepsOf({
     ...situation,
     isBlocked,
+    usesRocksDb,
     hasCopy: hasCopy || run.newConfig !== undefined,
   })
   const clients = store && (await attempt('clients', name, () => readClients(admin, store)))
@@ -251,17 +252,77 @@ async function checkSet(
   return {
     brokerName: name,
     topology: topologyOf(members),
-    members: members.map(({ address, brokerId, runtime }) => ({
-      brokerId,
-      address,
-      software: softwareOf(runtime),
-    })),
+    members: members.map(summaryOf),
     backlog,
     orderedTopics,
     clients: clients && clientVersions(clients),
     steps,
     nextStep: steps.find(({ isNext }) => isNext)?.number ?? null,
   }
+}
+
+function summaryOf({ address, brokerId, runtime }: Member): SetReport['members'][number] {
+  return { brokerId, address, software: softwareOf(runtime) }
+}
+
+/** RocksDB is no obstacle where an Apogee slave can follow the master. */
+function checkApacheSettings(
+  run: Run,
+  master: Member,
+  members: readonly Member[],
+): { usesRocksDb: boolean } {
+  const takesSlaves =
+    !isApogee(master.runtime) && ['single', 'master-slave'].includes(topologyOf(members))
+  const isBypassed = ({ key, severity }: SettingProblem): boolean =>
+    takesSlaves && severity === 'error' && ROCKSDB_SETTINGS.includes(key)
+  let usesRocksDb = false
+  for (const member of members.filter(({ runtime }) => !isApogee(runtime))) {
+    const problems = run.judgeSettings(member.config)
+    usesRocksDb ||= problems.some(isBypassed)
+    run.checks.push(
+      ...checkSettings(
+        member,
+        problems.filter((one) => !isBypassed(one)),
+      ),
+      ...checkUnsupportedSettings(member),
+    )
+  }
+  return { usesRocksDb }
+}
+
+function awaitsPromotion(set: readonly BrokerTarget[], { config }: OldStore): boolean {
+  const isElected = ['enableDLegerCommitLog', 'enableControllerMode'].some(
+    (key) => config.get(key) === 'true',
+  )
+  return !isElected && set.length > 0 && set.every(({ brokerId }) => brokerId !== 0)
+}
+
+/** Compares the slaves of a stopped master with its store. Writes are paused, so nothing else is checked. */
+async function checkSuccessors(
+  run: Run,
+  slaves: readonly BrokerTarget[],
+  old: OldStore,
+): Promise<SetReport[]> {
+  const { brokerName } = slaves[0]!
+  const members = await run.attempt('old-store', brokerName, () =>
+    inParallel(slaves, (one) => readMember(run.admin, one)),
+  )
+  if (members === null) return []
+  for (const one of members) await compareOldStore(run, one, old)
+  const successor = members.find(({ runtime }) => isApogee(runtime))
+  if (successor === undefined) return []
+  const steps = stepsWithoutMaster(successor, old.config)
+  const unread = { backlog: null, orderedTopics: null, clients: null }
+  return [
+    {
+      brokerName,
+      topology: 'master-slave',
+      members: members.map(summaryOf),
+      ...unread,
+      steps,
+      nextStep: 1,
+    },
+  ]
 }
 
 /** Returns whether the copy passes. */
@@ -292,6 +353,9 @@ async function checkStore(run: Run, store: StoreFacts, members: readonly Member[
   if (isApogee(master.runtime)) return
   await attempt('features', master.brokerName, async () =>
     checks.push(...checkFeatures(store, await hasLightQueues(admin, master))),
+  )
+  await attempt('rocksdb', master.brokerName, async () =>
+    checks.push(...(await checkRocksDb(admin, master, run.now()))),
   )
   if (!usesAcl2(master)) return
   const usersOf = async ({ address }: Member): Promise<string[]> =>

@@ -5,6 +5,7 @@ import {
   confOf,
   type Draft,
   fileChecks,
+  NEW_CONF,
   rehearsalSteps,
   requiredSettings,
   run,
@@ -15,8 +16,6 @@ import {
   storesText,
   users,
 } from './step-parts.ts'
-
-const NEW_CONF = 'apogee-broker.conf'
 
 export function dledgerSteps(situation: Situation): Draft[] {
   const { master, members } = situation

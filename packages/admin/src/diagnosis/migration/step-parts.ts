@@ -17,6 +17,7 @@ export type StepId =
   | 'stop'
   | 'replace-master'
   | 'check-again'
+  | 'add-slaves'
   | 'resolve'
   | 'nameservers'
 
@@ -45,6 +46,7 @@ export interface Situation {
   readonly hasCopy: boolean
   /** Whether a setting or feature keeps Apogee from taking over the data. */
   readonly isBlocked?: boolean
+  readonly usesRocksDb?: boolean
   /** Whether every broker of the cluster runs Apogee. */
   readonly isClusterMigrated: boolean
 }
@@ -52,6 +54,7 @@ export interface Situation {
 export type Draft = readonly [id: StepId, text: string, ...commands: StepCommand[]]
 
 const COPY_PORT = '29876'
+export const NEW_CONF = 'apogee-broker.conf'
 
 export function run(server: { address: string } | null, ...words: string[]): StepCommand {
   return { on: server?.address ?? null, line: ['apogee', ...words].map(shellWord).join(' ') }

@@ -1,7 +1,9 @@
 // The steps of docs/operating/migrating.md, with the names and paths of one replica set. Pure.
+import { isWriteable } from '@apogee/protocol'
 import { isApogee } from '../../operations/broker-identity.ts'
 import { type Member, topologyOf } from './facts.ts'
 import { controllerSteps, dledgerSteps } from './group-steps.ts'
+import { promoteStep, promotionSteps } from './promotion-steps.ts'
 import {
   backupSteps,
   checkCommand,
@@ -23,8 +25,16 @@ const RESOLVE =
   'Resolve the problems with settings and features, and check again for the remaining steps. If that is not possible, see docs/operating/migrating.md#method-a-add-and-drain.'
 
 export function stepsOf(situation: Situation): Step[] {
-  const next = nextOf(situation)
-  return [...draftsOf(situation), nameserverStep(situation)].map(([id, text, ...commands], at) => {
+  return numbered([...draftsOf(situation), nameserverStep(situation)], nextOf(situation))
+}
+
+/** The step for a set whose master has been stopped for a promotion. */
+export function stepsWithoutMaster(successor: Member, master: ReadonlyMap<string, string>): Step[] {
+  return numbered([promoteStep(successor, master)], 'replace-master')
+}
+
+function numbered(drafts: readonly Draft[], next: StepId | null): Step[] {
+  return drafts.map(([id, text, ...commands], at) => {
     return { number: at + 1, id, text, commands, isNext: id === next }
   })
 }
@@ -42,15 +52,27 @@ function nextOf(situation: Situation): StepId | null {
   if (apache.length === 0)
     return isClusterMigrated && nameservers.some((one) => !one.isApogee) ? 'nameservers' : null
   if (situation.isBlocked) return 'resolve'
+  if (isPromotion(situation)) {
+    if (apache.length < members.length) return 'stop'
+    return hasCopy ? 'add-slaves' : 'copy'
+  }
   if (apache.length === members.length)
     return hasCopy || topologyOf(members) === 'controller' ? 'configure' : 'copy'
   return apache.some((one) => one !== master) ? 'replace-slaves' : 'replace-master'
+}
+
+/** A read-only master with an Apogee slave is being moved to another machine. */
+function isPromotion({ master, members, usesRocksDb = false }: Situation): boolean {
+  const isReadOnly = !isWriteable(Number(master.config.get('brokerPermission') ?? 6))
+  const hasSuccessor = members.some(({ runtime }) => isApogee(runtime))
+  return usesRocksDb || (isReadOnly && hasSuccessor && !isApogee(master.runtime))
 }
 
 function draftsOf(situation: Situation): Draft[] {
   const first: Draft = ['check', 'Check the replica set.', checkCommand(situation)]
   if (situation.members.every(({ runtime }) => isApogee(runtime))) return [first]
   if (situation.isBlocked) return [first, ['resolve', RESOLVE, checkCommand(situation)]]
+  if (isPromotion(situation)) return [first, ...promotionSteps(situation)]
   const topology = topologyOf(situation.members)
   if (topology === 'dledger') return [first, ...dledgerSteps(situation)]
   return [first, ...(topology === 'controller' ? controllerSteps : inPlaceSteps)(situation)]
