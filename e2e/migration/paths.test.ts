@@ -4,6 +4,7 @@ import { equal, ok, rejects } from 'node:assert/strict'
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, type TestContext, test } from 'node:test'
+import type { MigrationReport } from '@apogee/admin'
 import { apogeeCommand } from '../harness/apogee.ts'
 import { endAllProcesses, freePorts } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
@@ -117,6 +118,56 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
   await journey.finish()
 }
 
+async function fromController(t: TestContext, version: ApacheVersion): Promise<void> {
+  const port = await freePorts(2)
+  const controlled = {
+    enableControllerMode: true,
+    controllerAddr: `127.0.0.1:${port}`,
+    allAckInSyncStateSet: true,
+    brokerId: -1,
+    brokerRole: 'SLAVE',
+  }
+  const journey = await Journey.start(t, version, [controlled, controlled])
+  const { site } = journey
+  const master = await site.master()
+  const slave = site.members.find((one) => one !== master)!
+  const old = { master: master.conf, slave: slave.conf }
+
+  const report = JSON.parse(await site.check('--json')) as MigrationReport
+  await journey.rehearse((store) => restoreBackup(site, store))
+  const { text } = report.sets[0]!.steps.find(({ id }) => id === 'configure')!
+  const dLegerPeers = /dLegerPeers=([^,]+)/.exec(text)![1]!.replace(/\d+$/, String(port + 1))
+  const group = { enableDLegerCommitLog: true, dLegerPeers, dLegerWitnesses: 'n2' }
+  for (const [index, member] of [master, slave].entries()) {
+    const kept = Object.entries(member.conf).filter(([key]) => !(key in controlled))
+    await configure(site, member, {
+      ...Object.fromEntries(kept),
+      ...group,
+      dLegerSelfId: `n${index}`,
+    })
+  }
+  const dir = join(site.dir, 'witness')
+  const own = { dLegerSelfId: 'n2', storePathRootDir: join(dir, 'store'), storePathCommitLog: '' }
+  const witness: Member = { id: 'n2', dir, address: '', conf: { ...master.conf, ...own } }
+
+  await site.prepareStop()
+  await journey.switchMaster('to Apogee', async () => {
+    await journey.stopApache(slave, master)
+    await Promise.all([witness, slave, master].map((one) => site.start(one, 'apogee')))
+  })
+  await site.replicated()
+  await site.check()
+
+  await site.command('broker', 'lead', `${BROKER_NAME}/n0`)
+  await site.stop(slave)
+  master.conf = old.master
+  slave.conf = old.slave
+  await journey.switchMaster('back to Apache', () => site.replace(master, 'apache'))
+  await site.stop(witness)
+  await site.start(slave, 'apache')
+  await journey.finish()
+}
+
 async function fromRocksDb(t: TestContext, version: ApacheVersion): Promise<void> {
   const rocksDb = {
     storeType: 'defaultRocksDB',
@@ -170,12 +221,15 @@ const cases = Object.entries({ pair: fromPair, dledger: fromDLedger })
   .flatMap(([name, run]) =>
     APACHE_VERSIONS.map((version) => ({ title: `${name} ${version}`, run, version })),
   )
-  .concat({ title: 'rocksdb 5.5', run: fromRocksDb, version: '5.5' })
+  .concat(
+    { title: 'controller 5.5', run: fromController, version: '5.5' },
+    { title: 'rocksdb 5.5', run: fromRocksDb, version: '5.5' },
+  )
   .filter(({ title }) => isSelected(title))
 const isPauseSelected = APACHE_VERSIONS.some((version) => isSelected(`pause ${version}`))
 ok(
   cases.length > 0 || isPauseSelected,
-  'APOGEE_CASE must be pair, dledger, rocksdb, pause, 4.9 or 5.5',
+  'APOGEE_CASE must be pair, dledger, controller, rocksdb, pause, 4.9 or 5.5',
 )
 
 afterEach(endAllProcesses)

@@ -78,8 +78,8 @@ export class Site {
   }
 
   /** Runs `apogee migrate check`, with a timeout that suits a busy machine. */
-  async check(...flags: string[]): Promise<void> {
-    await this.command('migrate', 'check', '--timeout', '10s', ...flags)
+  async check(...flags: string[]): Promise<string> {
+    return await this.command('migrate', 'check', '--timeout', '10s', ...flags)
   }
 
   async start(member: Member, kind: TargetKind): Promise<void> {
@@ -150,7 +150,15 @@ export class Site {
     const dir = join(this.dir, 'namesrv')
     if (kind === 'apogee')
       return (await startApogeeProcess('namesrv', ['-c', join(dir, 'namesrv.conf')], dir)).running
-    const start = this.version === '4.9' ? startApacheNamesrv4 : startApacheNamesrv
-    return await start(dir, this.namesrvPort)
+    if (this.version === '4.9') return await startApacheNamesrv4(dir, this.namesrvPort)
+    const controllerAddr = this.members[0]?.conf['controllerAddr']
+    const controller = {
+      enableControllerInNamesrv: true,
+      controllerDLegerGroup: 'controllers',
+      controllerDLegerPeers: `n0-${controllerAddr}`,
+      controllerDLegerSelfId: 'n0',
+      controllerStorePath: join(dir, 'controller'),
+    }
+    return await startApacheNamesrv(dir, this.namesrvPort, controllerAddr ? controller : {})
   }
 }

@@ -21,7 +21,6 @@ const HINTS = {
   BACKUP_NOT_SUPPORTED: 'backups require Apogee 0.4, Apache RocketMQ 4.9, or a later version',
   BACKUP_SOURCE_DLEDGER:
     "for a rehearsal, run `apogee store convert -c broker.conf --to DIR --rehearsal` on the leader's machine",
-  BACKUP_SOURCE_CONTROLLER: 'copy the store of a stopped slave, or take a snapshot of its volume',
   BACKUP_REPLICATION_PORT:
     "pass a reachable address of the master's haListenPort to --ha-address, or use --ha-address none for a slower copy through the client port",
   BACKUP_NO_PERMISSION:

@@ -1,6 +1,8 @@
 // The steps for replica sets that become Raft groups. Pure.
+import { hostAndPort, isLoopbackHost, parseAddress } from '@apogee/remoting'
 import type { Member } from './facts.ts'
 import {
+  backupSteps,
   checkCommand,
   confOf,
   type Draft,
@@ -16,6 +18,8 @@ import {
   storesText,
   users,
 } from './step-parts.ts'
+
+const WITNESS_PORT = 40_911
 
 export function dledgerSteps(situation: Situation): Draft[] {
   const { master, members } = situation
@@ -56,24 +60,54 @@ export function dledgerSteps(situation: Situation): Draft[] {
 
 export function controllerSteps(situation: Situation): Draft[] {
   const { master, members } = situation
+  // The replication ports are already open between the members, and a Raft group has no other use for them.
+  const peers = members.map(({ address, config }) =>
+    hostAndPort(config.get('brokerIP2') || hostOf(address), Number(config.get('haListenPort'))),
+  )
+  const witness = members.length % 2 === 0 ? witnessOf(situation) : null
+  const witnessId = `n${members.length}`
+  if (witness !== null) peers.push(witness.address)
+  const group = [
+    'enableDLegerCommitLog=true',
+    `dLegerPeers=${peers.map((peer, at) => `n${at}-${peer}`).join(';')}`,
+    ...(witness === null ? [] : [`dLegerWitnesses=${witnessId}`]),
+    ...members.map(({ address }, at) => `dLegerSelfId=n${at} on ${address}`),
+  ]
+  const witnessText = ` Give the witness a copy with dLegerSelfId=${witnessId}, its own brokerIP1 and empty store directories. It belongs on a machine without a member.`
   return [
+    ...backupSteps(situation),
     configureStep(
       situation,
-      'Replace enableControllerMode, controllerAddr, allAckInSyncStateSet, brokerId and brokerRole with the settings of a Raft group of three, of which one can be a witness. Give each slave a new, empty store.',
+      `Replace enableControllerMode, controllerAddr, allAckInSyncStateSet, brokerId and brokerRole with ${group.join(', ')}.${witness === null ? '' : witnessText}`,
     ),
     stopStep(situation),
     [
       'replace-master',
-      `Start Apogee on the master's store (${storesText([master])}), and then the other members.`,
-      ...members.map((one) => run(one, 'broker', '-c', NEW_CONF)),
+      `Start all members on their stores (${storesText(members)})${witness === null ? '' : ', and the witness'}.`,
+      ...[...members, ...(witness === null ? [] : [witness])].map((one) =>
+        run(one, 'broker', '-c', NEW_CONF),
+      ),
       ...users(situation, 'restore'),
     ],
     [
       'check-again',
-      "Check the Raft group. Keep the slaves' old stores until it passes.",
+      `Check the Raft group. For a rollback, keep the controllers, and note that ${master.address} was the master.`,
       checkCommand(situation),
     ],
   ]
+}
+
+function hostOf(address: string): string {
+  return parseAddress(address.trim())?.host ?? address
+}
+
+/** Prefers the machine of a controller or NameServer that has no member. */
+function witnessOf({ master, members, nameservers }: Situation): { address: string } {
+  const controllers = master.config.get('controllerAddr')?.split(';').filter(Boolean) ?? []
+  const hosts = [...controllers, ...nameservers.map(({ address }) => address)].map(hostOf)
+  const taken = members.map(({ address }) => hostOf(address))
+  const host = hosts.find((one) => !taken.includes(one) && !isLoopbackHost(one)) ?? taken.at(-1)!
+  return { address: hostAndPort(host, WITNESS_PORT) }
 }
 
 function configureStep(situation: Situation, changes: string): Draft {

@@ -101,3 +101,29 @@ test('no step starts Apogee on a store that it cannot use, or replaces an Apogee
   world.apache.delete(BROKER_1)
   deepEqual(await idsOf(), ['check', 'replace-slaves', 'check-again', 'nameservers'])
 })
+
+test('a controller pair rehearses, keeps both stores and gets a witness', async () => {
+  const world = await MigrationWorld.pair()
+  world.settings[BROKER_1] = {
+    enableControllerMode: 'true',
+    controllerAddr: '10.0.0.1:9878;10.0.0.7:9878',
+  }
+  const { nextStep, steps } = (await world.check()).sets[0]!
+  deepEqual([nextStep, steps.length, steps[1]!.id], [2, 10, 'copy'])
+  match(
+    steps[5]!.text,
+    /dLegerPeers=n0-10.0.0.1:10912;n1-10.0.0.2:10912;n2-10.0.0.7:40911, dLegerWitnesses=n2/,
+  )
+  deepEqual(
+    steps[7]!.commands.map(({ on }) => on),
+    [BROKER_1, BROKER_2, '10.0.0.7:40911'],
+  )
+  const newConfig = {
+    path: 'f',
+    config: world.master.config.dump(),
+    errors: [],
+    address: BROKER_2,
+    hasLog: true,
+  }
+  match((await world.check({ newConfig })).failed, /would start outside the Raft group/)
+})

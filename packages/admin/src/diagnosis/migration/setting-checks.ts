@@ -73,8 +73,21 @@ export function checkNewConfig(
       problem('new-config', path, `advertises ${address}, which is no member's address`, hint),
     ]
   }
+  const topology = topologyOf(members)
+  if (
+    ['controller', 'dledger'].includes(topology) &&
+    config.get('enableDLegerCommitLog') !== 'true'
+  )
+    checks.push(
+      problem(
+        'new-config',
+        path,
+        'would start outside the Raft group',
+        'set enableDLegerCommitLog=true',
+      ),
+    )
   const isEmpty = runtimeNumber(member.runtime, 'commitLogMaxOffset') === 0
-  if (hasLog || isEmpty || topologyOf(members) === 'dledger') return checks
+  if (hasLog || isEmpty || topology === 'dledger') return checks
   const text = `would start without messages, because ${config.get('storePathCommitLog')} has no files`
   const hint = `run this on the machine of ${address}, whose store is ${member.config.get('storePathRootDir')}`
   return [...checks, problem('new-config', path, text, hint)]

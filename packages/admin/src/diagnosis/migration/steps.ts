@@ -56,8 +56,7 @@ function nextOf(situation: Situation): StepId | null {
     if (apache.length < members.length) return 'stop'
     return hasCopy ? 'add-slaves' : 'copy'
   }
-  if (apache.length === members.length)
-    return hasCopy || topologyOf(members) === 'controller' ? 'configure' : 'copy'
+  if (apache.length === members.length) return hasCopy ? 'configure' : 'copy'
   return apache.some((one) => one !== master) ? 'replace-slaves' : 'replace-master'
 }
 

@@ -93,6 +93,22 @@ test('a backup reads from the client port if its first report would be in sync',
   equal((await scene.cluster.allTexts(await scene.copy(), 'orders')).length, 21)
 })
 
+test('a backup in controller mode avoids the replication port, and allows for unconfirmed records', async () => {
+  const scene = await Scene.withMessages(14)
+  const { apache, cluster, master } = scene
+  const slave = cluster.slave('10.0.0.2', VALUES)
+  await slave.start()
+  await cluster.pass(3000)
+  slave.simHost.pause()
+  const confirmed = master.services.store.maxPhysicalOffset
+  await scene.send(1)
+  apache.settings['enableControllerMode'] = true
+  const { manifest } = await scene.backUp()
+  deepEqual(manifest.origin.apache, { dispatched: confirmed, omissions: [] })
+  deepEqual(apache.connections, [])
+  equal((await cluster.allTexts(await scene.copy(), 'orders')).length, 15)
+})
+
 test('a backup leaves the replication port of a 4.x SYNC_MASTER when its slave stops', async () => {
   const scene = await Scene.withMessages(30)
   const { apache, cluster } = scene
@@ -191,7 +207,6 @@ test('another store, a wrong replication port and unsupported modes are errors',
     ['brokerName', 'broker-b', 'BACKUP_OTHER_STORE'],
     ['mappedFileSizeCommitLog', 'large', 'BACKUP_NOT_SUPPORTED'],
     ['brokerRole', 'SLAVE', 'BACKUP_SOURCE_NOT_MASTER'],
-    ['enableControllerMode', true, 'BACKUP_SOURCE_CONTROLLER'],
     ['enableDLegerCommitLog', true, 'BACKUP_SOURCE_DLEDGER'],
   ] as const) {
     apache.settings[key] = value

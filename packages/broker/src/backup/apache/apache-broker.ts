@@ -1,6 +1,7 @@
 import { isMalformed } from '@apogee/base'
 import {
   encodeHeader,
+  HARuntimeInfo,
   KVTable,
   parsePropertiesText,
   RequestCode,
@@ -66,6 +67,15 @@ export class ApacheBroker {
       bootTimestamp: table.get('bootTimestamp') ?? '',
       dispatched: range.end - Math.max(0, Number(table.get('dispatchBehindBytes') ?? range.end)),
     }
+  }
+
+  /** In controller mode, the master dispatches only the records that all in-sync slaves have. Returns that offset. */
+  async confirmed(): Promise<number> {
+    const status = bodyOf(await this.ask({ code: RequestCode.GET_BROKER_HA_STATUS }), HARuntimeInfo)
+    const inSync = status?.haConnectionInfo.filter((one) => one.inSync) ?? []
+    if (status?.master !== true || inSync.length < status.inSyncSlaveNums)
+      throw interrupted(`the replicas of ${this.address} are changing`)
+    return Math.min(status.masterCommitLogMaxOffset, ...inSync.map((one) => one.slaveAckOffset))
   }
 
   async settings(): Promise<Map<string, string>> {

@@ -6,6 +6,7 @@
 //   offset, and reads records from the client port instead. For the later reports, see LogStream.
 // - A 4.x SYNC_MASTER waits for a slave whenever any connection exists, instead of returning SLAVE_NOT_AVAILABLE at once.
 //   So the backup connects only while a real slave is replicating, and otherwise uses the client port.
+// - In controller mode, the master tracks every connection for its sync-state set. So the backup uses only the client port.
 
 import { readInt64 } from '@apogee/base'
 import { type Clock, sleep, within } from '@apogee/env'
@@ -96,6 +97,12 @@ export class ApacheLog {
   private async mayConnect(): Promise<boolean> {
     const { clock, master, settings, source, warn } = this.deps
     if (source.apache.haAddress === null) return false
+    if (settings.get('enableControllerMode') === 'true') {
+      warn(
+        `${master.address} runs in controller mode, so its commit log is read from the client port, which is slower`,
+      )
+      return false
+    }
     const countsConnections =
       !isVersion5(settings) || settings.get('enableSlaveActingMaster') === 'true'
     if (!this.isSync || !countsConnections) return true

@@ -23,6 +23,8 @@ export async function apacheSnapshot(
   if (!before.isApache) return null
   const settings = await master.settings()
   checkSource(address, settings)
+  const isControlled = settings.get('enableControllerMode') === 'true'
+  const dispatched = isControlled ? await dispatchedWithController(master) : before.dispatched
   const deps = { ...work, master, settings }
   const { groups, tables, topics } = await fetchTables(deps).catch((error: unknown) => {
     const isChanging = error instanceof ApogeeError && error.code === 'MASTER_TABLE_CHANGING'
@@ -45,7 +47,7 @@ export async function apacheSnapshot(
     groups,
     hasUsers: false,
     settings: rehearsalSettings(settings),
-    apache: { dispatched: before.dispatched, omissions: omissionsOf(config, settings) },
+    apache: { dispatched, omissions: omissionsOf(config, settings) },
   }
   const log = new ApacheLog(state, deps)
   return {
@@ -60,14 +62,17 @@ export async function apacheSnapshot(
   }
 }
 
+/** Such a master measures its dispatch lag from the confirmed offset, and not from the end of its log. */
+async function dispatchedWithController(master: ApacheBroker): Promise<number> {
+  const confirmed = await master.confirmed()
+  const { dispatched, end } = await master.state()
+  return Math.max(0, confirmed - (end - dispatched))
+}
+
 function checkSource(address: string, settings: ReadonlyMap<string, string>): void {
   if (settings.get('enableDLegerCommitLog') === 'true') {
     const text = `${address} runs Apache RocketMQ in DLedger mode, which cannot be backed up over the network`
     throw new BackupError('BACKUP_SOURCE_DLEDGER', text)
-  }
-  if (settings.get('enableControllerMode') === 'true') {
-    const text = `${address} runs Apache RocketMQ in controller mode, which cannot be backed up over the network`
-    throw new BackupError('BACKUP_SOURCE_CONTROLLER', text)
   }
   if (settings.get('brokerRole') === 'SLAVE')
     lost(new BackupError('BACKUP_SOURCE_NOT_MASTER', `${address} is a slave`))
@@ -84,5 +89,6 @@ function omissionsOf(config: BrokerConfig, settings: ReadonlyMap<string, string>
   const enabled = ['aclEnable', 'authenticationEnabled', 'enableLmq'].filter(
     (key) => settings.get(key) === 'true',
   )
-  return [...new Set([...enabled, ...startRefusals(config).map(({ key }) => key)])]
+  const features = startRefusals(config).filter(({ code }) => code === 'BROKER_FEATURE_UNSUPPORTED')
+  return [...new Set([...enabled, ...features.map(({ key }) => key)])]
 }
