@@ -220,6 +220,8 @@ export {
   formatAddress,
   formatHost,
   type Host,
+  hostBytes,
+  overwriteHost,
   parseHost,
   readHost,
 } from './message/host.ts'

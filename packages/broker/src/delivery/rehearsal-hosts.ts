@@ -3,6 +3,7 @@ import {
   findProperty,
   inspectRecord,
   MessageConst,
+  overwriteHost,
   PropertySpan,
   parseOffsetMsgId,
   RECORD_OK,
@@ -13,8 +14,6 @@ import {
 const ID_PROPERTIES = [MessageConst.ORIGIN_MESSAGE_ID, MessageConst.DLQ_ORIGIN_MESSAGE_ID].map(
   (name) => Buffer.from(name),
 )
-/** The bytes before an IPv4 address in a field for an IPv6 address. */
-const MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex')
 const OFFSET_SIZE = 8
 
 const view = new RecordView()
@@ -55,13 +54,7 @@ export class RehearsalHosts {
   }
 
   private writeHost(into: Buffer, at: number, length: number): void {
-    const { own } = this
-    if (own.length > length) {
-      // An IPv6 address does not fit. Nothing listens on port 0, so clients fall back to their route.
-      into.fill(0, at, at + length)
-      return
-    }
-    if (own.length < length) into.set(MAPPED_PREFIX, at)
-    into.set(own, at + length - own.length)
+    // Nothing listens on port 0, so clients fall back to their route.
+    if (!overwriteHost(into, at, length, this.own)) into.fill(0, at, at + length)
   }
 }

@@ -2,6 +2,9 @@ import { assert, parseIpAddress, readInt32, writeInt32 } from '@apogee/base'
 
 // A host field has the address, 4 bytes (IPv4) or 16 (IPv6), and then the port as an i32.
 
+/** The bytes before an IPv4 address in a field for an IPv6 address. */
+const MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex')
+
 /** An IP address as text and a port. */
 export interface Host {
   readonly address: string
@@ -52,6 +55,19 @@ export function hostBytes(host: Host): Uint8Array | null {
   bytes.set(address)
   writeInt32(bytes, address.length, host.port)
   return bytes
+}
+
+/** Overwrites the host field at `start` with another one. Returns false if an IPv6 host does not fit. */
+export function overwriteHost(
+  bytes: Uint8Array,
+  start: number,
+  length: number,
+  host: Uint8Array,
+): boolean {
+  if (host.length > length) return false
+  if (host.length < length) bytes.set(MAPPED_PREFIX, start)
+  bytes.set(host, start + length - host.length)
+  return true
 }
 
 /** Reads the host field of 8 or 20 bytes at `start`. Returns `null` when the port is out of range. */

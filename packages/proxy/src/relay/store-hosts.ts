@@ -2,11 +2,12 @@
 import type { LimitedLog } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import {
-  addressBytes,
   type Frame,
   findProperty,
+  hostBytes,
   inspectRecord,
   MessageConst,
+  overwriteHost,
   PropertySpan,
   RECORD_OK,
   RecordView,
@@ -14,8 +15,6 @@ import {
 import { type Connection, isLoopbackHost, parseAddress } from '@apogee/remoting'
 
 const RESOLVE_MS = 10_000
-/** The bytes before an IPv4 address in a field for an IPv6 address. */
-const MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex')
 const UNIQ_KEY = Buffer.from(MessageConst.UNIQ_KEY)
 
 const view = new RecordView()
@@ -53,31 +52,30 @@ export class StoreHosts {
     for (let at = bodyStart; at < end; at += view.totalSize) {
       if (inspectRecord(buffer, at, end, view) !== RECORD_OK) return
       if (!isOnlyLog && !hasUniqueKey(buffer)) continue
-      const addressLength = view.storeHostLength - 4
-      if (host === null || host.address.length > addressLength) return this.unusable(client)
-      const portAt = view.storeHostStart + addressLength
-      if (host.address.length < addressLength) buffer.set(MAPPED_PREFIX, view.storeHostStart)
-      buffer.set(host.address, portAt - host.address.length)
-      buffer.writeInt32BE(host.port, portAt)
+      if (host === null || !overwriteHost(buffer, view.storeHostStart, view.storeHostLength, host))
+        return this.unusable(client)
     }
   }
 
-  private hostFor(client: Connection): { address: Uint8Array; port: number } | null {
+  private hostFor(client: Connection): Uint8Array | null {
     const access = parseAddress(this.deps.accessAddress(client))
     if (access === null) return null
-    const address = addressBytes(access.host) ?? this.addressOfName(access.host, client)
-    return address === null ? null : { address, port: access.port }
+    const { host, port } = access
+    return (
+      hostBytes({ address: host, port }) ??
+      hostBytes({ address: this.addressOfName(host, client), port })
+    )
   }
 
-  private addressOfName(name: string, client: Connection): Uint8Array | null {
-    if (name === 'localhost') return addressBytes('127.0.0.1')
+  private addressOfName(name: string, client: Connection): string {
+    if (name === 'localhost') return '127.0.0.1'
     this.resolve(name)
     const { localAddress } = client.socket
     // A name can list several proxies, of which some are down. Many machines resolve their own name to loopback.
     const isOwn = this.resolved.some((one) => one === localAddress || isLoopbackHost(one))
-    if (isOwn) return addressBytes(localAddress)
+    if (isOwn) return localAddress
     // An IPv4 address fits every record.
-    return addressBytes(this.resolved.find((one) => !one.includes(':')) ?? this.resolved[0] ?? '')
+    return this.resolved.find((one) => !one.includes(':')) ?? this.resolved[0] ?? ''
   }
 
   private resolve(name: string): void {
