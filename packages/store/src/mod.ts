@@ -3,6 +3,8 @@ export { checkStore, type StoreCheckJob, type StoreCheckResult } from './check/c
 export type { Finding } from './check/findings.ts'
 export { readOnlyDisk } from './check/read-only-disk.ts'
 export { storedFileSizes } from './check/stored-file-sizes.ts'
+export { readCheckpoints } from './checkpoint/apogee-checkpoint.ts'
+export { hasApacheRun } from './checkpoint/lock-mark.ts'
 export {
   type AckSink,
   isStored,

@@ -1,10 +1,18 @@
 // Apache's stores do not record their role, and a slave's tables can be stale or empty although its log is complete. So a
 // member that starts on such a store collects evidence, from which `founderOf` identifies the master.
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, silentLogger } from '@apogee/base'
 import type { Disk } from '@apogee/env'
 import { type ConvertedMember, isInRaftGroup } from '@apogee/ha'
 import { type Host, MessageConst, type MessageExt, MessageSysFlag } from '@apogee/protocol'
-import { type MessageStore, readWhole } from '@apogee/store'
+import {
+  CONFIG_CHECKSUMS,
+  ConfigChecksums,
+  hasApacheRun,
+  type MessageStore,
+  readCheckpoints,
+  readOnlyDisk,
+  readWhole,
+} from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { ownRaftHost, raftFolder } from '../config/raft-group.ts'
@@ -36,10 +44,23 @@ function hasTimerWheel({ storePathRootDir }: BrokerConfigValues, disk: Disk): bo
   return disk.exists(`${storePathRootDir}/timerwheel`)
 }
 
-/** Throws RAFT_STATE_OUTDATED after a rollback, because the member would take Apache's tables for those of its group. */
+/** Requires two signs: a failed start also leaves a timer wheel, and earlier versions do not renew the lock's mark. */
+function hasApacheServed(values: BrokerConfigValues, disk: Disk): boolean {
+  const root = values.storePathRootDir
+  if (hasTimerWheel(values, disk))
+    return hasApacheRun(disk, root) || readCheckpoints(readOnlyDisk(disk), root).own === null
+  if (!hasApacheRun(disk, root)) return false
+  // RocketMQ 4 has no timer wheel.
+  const checksums = new ConfigChecksums(`${root}/${CONFIG_CHECKSUMS}`, { disk, log: silentLogger })
+  return ['topics', 'consumerOffset'].some(
+    (name) => checksums.stateOf(`${root}/config/${name}.json`) === 'rewritten',
+  )
+}
+
+/** Throws RAFT_STATE_OUTDATED after a rollback, because the group's old tables would replace Apache's. */
 export function checkRaftState(values: BrokerConfigValues, disk: Disk): void {
   const root = values.storePathRootDir
-  if (!hasTimerWheel(values, disk) || !isInRaftGroup(raftFolder(root), disk)) return
+  if (!hasApacheServed(values, disk) || !isInRaftGroup(raftFolder(root), disk)) return
   const text = `an Apache broker has used ${root} since it was in a Raft group: first run Apogee on the former master's store as a master, and on the others as its slaves, and then restore the Raft settings`
   throw new ApogeeError('RAFT_STATE_OUTDATED', text)
 }

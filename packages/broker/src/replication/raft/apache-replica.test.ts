@@ -180,7 +180,7 @@ test('after a rollback to Apache, the stores must run as a master and its slave 
   await stores.lead(master)
   for (const node of [slave, stores.nodes[2]!, master]) await node.stop()
   for (const node of [master, slave]) {
-    write(node, { timerwheel: 'x' })
+    write(node, { timerwheel: 'x', lock: 'lock by Apogee\n' })
     await rejects(stores.join(node), { code: 'RAFT_STATE_OUTDATED' })
     await node.start(node === master ? MASTER : SLAVE)
   }
@@ -190,4 +190,50 @@ test('after a rollback to Apache, the stores must run as a master and its slave 
   await stores.join(...stores.nodes)
   await assertCurrent(stores)
   stores.end()
+})
+
+test('a rollback to RocketMQ 4 is detected by its tables', async () => {
+  const { follower, group } = await WitnessGroup.running(1)
+  await follower.stop()
+  write(follower, { lock: 'lock by Apogee\n' })
+  await group.join(follower)
+  await follower.stop()
+  write(follower, {
+    ...CURRENT,
+    'config/topics.json.bak': STALE['config/topics.json']!,
+    lock: 'lock by Apogee\n',
+  })
+  await rejects(group.join(follower), { code: 'RAFT_STATE_OUTDATED' })
+  group.end()
+})
+
+test('a member rejoins its group after Apache has failed to start on its store', async () => {
+  const [stores, master] = await pair()
+  write(master, { lock: 'lock by Apogee\n' })
+  await stores.join(...stores.nodes)
+  await assertCurrent(stores)
+  await master.stop()
+  write(master, { timerwheel: 'x' })
+  await stores.join(master)
+  await assertCurrent(stores)
+  stores.end()
+})
+
+test('a pair that was rolled back forms a group with its former witness again', async () => {
+  const { follower, group, leader } = await WitnessGroup.running(1)
+  for (const node of [follower, leader]) await node.stop()
+  group.third.kill()
+  for (const node of [leader, follower]) {
+    write(node, { timerwheel: 'x', lock: 'lock by Apogee\n' })
+    await node.start(node === leader ? MASTER : SLAVE)
+  }
+  await group.cluster.createTopic(leader, 'later')
+  await group.send(leader, 'alone')
+  await group.pass(5000)
+  for (const node of [leader, follower]) await node.stop()
+  await group.startWitness()
+  await group.join(follower, leader)
+  await group.send(await group.leader(), 'again')
+  ok((await group.leader()).services.topics.select('later'))
+  group.end()
 })
