@@ -107,6 +107,8 @@ export function checkServerSettings(
   return UNSUPPORTED.flatMap(([key, isRequested, consequence]) => {
     const value = settings.get(key)
     if (value === undefined || !isRequested(value)) return []
+    // This pair selects Apache's RocksDB timer engine, and pauses nothing.
+    if (key === 'timerStopEnqueue' && settings.get('timerRocksDBEnable') === 'true') return []
     const text = `${key}=${value} has no effect in Apogee: ${consequence}`
     const hint =
       'make sure that no application relies on it, then remove the setting and restart the server'

@@ -22,6 +22,7 @@ import { readComparison } from './collect-copy.ts'
 import { checkCopy } from './copy-checks.ts'
 import {
   type Attempt,
+  isElected,
   type Member,
   type NameserverFacts,
   type NewConfig,
@@ -226,10 +227,13 @@ async function checkSet(
   if (backlog !== null) checks.push(ok('backlog', name, backlogText(backlog)))
   const hasCopy = store !== null && copied !== null && (await compare(run, store, copied))
   if (store !== null) await checkStore(run, store, members)
-  const isMigrating = situation.nameservers.some((one) => !one.isApogee)
+  const isMigrating =
+    !situation.isClusterMigrated || situation.nameservers.some((one) => !one.isApogee)
   if (run.oldStore) await compareOldStore(run, master, run.oldStore)
-  else if (store !== null && isMigrating && topologyOf(members) === 'raft')
-    checks.push(checkUncompared(store))
+  else if (topologyOf(members) === 'raft')
+    await attempt('old-store', name, async () =>
+      checks.push(await checkUncompared(admin, master, isMigrating)),
+    )
   const isBlocked = checks
     .slice(first)
     .some(({ id, status }) => status === 'problem' && BLOCKING.test(id))
@@ -291,10 +295,7 @@ function checkApacheSettings(
 }
 
 function awaitsPromotion(set: readonly BrokerTarget[], { config }: OldStore): boolean {
-  const isElected = ['enableDLegerCommitLog', 'enableControllerMode'].some(
-    (key) => config.get(key) === 'true',
-  )
-  return !isElected && set.length > 0 && set.every(({ brokerId }) => brokerId !== 0)
+  return !isElected(config) && set.length > 0 && set.every(({ brokerId }) => brokerId !== 0)
 }
 
 /** Compares the slaves of a stopped master with its store. Writes are paused, so nothing else is checked. */

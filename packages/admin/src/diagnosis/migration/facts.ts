@@ -93,3 +93,8 @@ export function topologyOf(members: readonly Member[]): Topology {
   if (uses('enableControllerMode')) return 'controller'
   return members.length > 1 ? 'master-slave' : 'single'
 }
+
+/** Whether the role in these settings is assigned at runtime. */
+export function isElected(config: ReadonlyMap<string, string>): boolean {
+  return ['enableDLegerCommitLog', 'enableControllerMode'].some((key) => config.get(key) === 'true')
+}

@@ -9,9 +9,11 @@ import { runtimeNumber } from '../../operations/runtime-values.ts'
 import { isInternal, queueKey, StoreReader } from '../../operations/store-reader.ts'
 import { brokerTarget, type Check, ok, problem, skipped, warning } from '../doctor/check.ts'
 import { readStore } from './collect.ts'
-import type { Member, OldStore, StoreFacts } from './facts.ts'
+import { isElected, type Member, type OldStore, type StoreFacts } from './facts.ts'
+import { checkStoppedRocksDb } from './rocksdb-checks.ts'
 import { checkDataSettings } from './setting-checks.ts'
 
+const CONTROL_TOPIC = 'RMQ_SYS_RAFT'
 const HOUR_MS = 3_600_000
 const HINT = 'keep the old stores, and check the storePathRootDir and the log of this broker'
 
@@ -31,6 +33,11 @@ export async function checkOldStore(
 ): Promise<Check[]> {
   const target = brokerTarget(broker)
   if (!isApogee(broker.runtime)) return [problem('old-store', target, 'still runs Apache RocketMQ')]
+  const reason = whyNoEvidence(broker, old)
+  if (reason !== null) {
+    const text = `cannot be compared with ${old.root}, which ${reason}`
+    return [skipped('old-store', target, text, "pass the former master's own file, on its machine")]
+  }
   const expiredMs = nowMs - Number(old.config.get('fileReservedTime')) * HOUR_MS
   const pair = { admin, broker, old, expiredMs }
   const queues = await inParallel(old.queues, async (one) =>
@@ -61,21 +68,45 @@ export async function checkOldStore(
     const text = `the tables of ${old.root} are in RocksDB, so they can be compared only while Apache runs`
     checks.push(warning('old-store', target, text))
   }
-  return [...checks, ...checkDataSettings(target, old.config, broker.config)]
+  return [
+    ...checks,
+    ...checkStoppedRocksDb(broker, old),
+    ...checkDataSettings(target, old.config, broker.config),
+  ]
 }
 
-/** For a Raft group in a cluster that is being migrated, if no old store is given. */
-export function checkUncompared({ broker, queues }: StoreFacts): Check {
+/** For a Raft group, if no old store is given. `isMigrating`: whether a server of the cluster still runs Apache. */
+export async function checkUncompared(
+  admin: Admin,
+  leader: Member,
+  isMigrating: boolean,
+): Promise<Check> {
+  const name = leader.brokerName
   const hint =
-    "before you delete an old store, repeat this with --old-config on the former leader's machine"
-  return [...queues.values()].some(({ max }) => max > 0)
-    ? warning('old-store', broker.brokerName, 'was not compared with an old store', hint)
-    : skipped(
-        'old-store',
-        broker.brokerName,
-        'has no messages, and was not compared with an old store',
-        hint,
-      )
+    "before you delete a DLedger store, repeat this with --old-config on the former leader's machine"
+  if (!isMigrating || !(await hasStartedEmpty(admin, leader)))
+    return warning('old-store', name, 'was not compared with an old store', hint)
+  const text = 'was started on empty stores, and was not compared with an old store'
+  return skipped('old-store', name, text, `${hint}; if this set is new, select the others with -b`)
+}
+
+/** A group that has taken over a log appends its first control record after it. */
+async function hasStartedEmpty(admin: Admin, leader: Member): Promise<boolean> {
+  const queue = { topic: CONTROL_TOPIC, queueId: 0 }
+  if ((runtimeNumber(leader.runtime, 'commitLogMinOffset') ?? 0) > 0) return false
+  const first = await new StoreReader(admin, leader).record(queue, { physicOffset: 0 })
+  return first.topic === CONTROL_TOPIC
+}
+
+/** Returns why a comparison with this store would prove nothing, or null. */
+function whyNoEvidence({ brokerId, runtime }: Member, old: OldStore): string | null {
+  if (old.config.get('brokerRole') === 'SLAVE' && !isElected(old.config))
+    return 'belongs to a slave'
+  const hasCopied = brokerId !== 0 && (runtimeNumber(runtime, 'commitLogMaxOffset') ?? 0) > 0
+  const isEmpty = old.lastRecord === null && old.queues.length === 0
+  return isEmpty && (hasCopied || (brokerId === 0 && old.tables === null))
+    ? 'has no messages'
+    : null
 }
 
 /** A broker that started empty can have reached the same offset, so the store time of the message there decides. */

@@ -4,8 +4,6 @@ import { test } from 'node:test'
 import { DATA_SETTINGS } from '@apogee/protocol'
 import { BROKER_1, BROKER_2 } from '../../testing/admin-world.ts'
 import { MigrationWorld } from '../../testing/migration-world.ts'
-import { readMember, readStore } from './collect.ts'
-import { checkUncompared } from './old-store-checks.ts'
 
 const OTHER_VALUES = Object.fromEntries(DATA_SETTINGS.map((key) => [key, '7']))
 const SHARED = DATA_SETTINGS.filter((key) => !/ConsumeQueue|TimerLog/.test(key))
@@ -80,15 +78,9 @@ test('an old store passes only against a broker that has its messages and tables
 
   await restart('/empty')
   match(await failed(), /orders:0, the end of the commit log\n.*topics.*orders\n.*groups.*billing/)
-  const uncompared = async (): Promise<string> => {
-    const master = await readMember(world.admin, await world.admin.cluster.master('broker-1'))
-    return checkUncompared(await readStore(world.admin, master)).status
-  }
-  equal(await world.settle(uncompared()), 'skipped')
   await world.topic('orders', 1)
   await world.send('orders', 50)
   match(await failed(), /lacks messages.*orders:0.*lacks offsets.*billing in orders/s)
-  equal(await world.settle(uncompared()), 'warning')
 })
 
 test('no step starts Apogee on a store that it cannot use, or replaces an Apogee master', async () => {

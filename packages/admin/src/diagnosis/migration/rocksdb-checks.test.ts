@@ -20,6 +20,8 @@ test('a master on RocksDB, or a read-only one, is replaced by a slave', async ()
   world.settings[BROKER_1] = {}
   world.apache.delete(BROKER_2)
   deepEqual(await nextOf(world), ['', 'stop', 10])
+  world.settings[BROKER_1] = { brokerRole: 'SYNC_MASTER' }
+  equal((await nextOf(world))[1], 'add-slaves')
   world.settings[BROKER_1] = { brokerPermission: '4' }
   deepEqual(await nextOf(world, {}), ['', 'stop', 10])
   deepEqual(await nextOf(world, { judgeSettings, copy: await world.takeCopy() }), [
@@ -47,10 +49,34 @@ test("a slave may be promoted only if it has the end of the stopped master's log
   }
 })
 
+test('a promotion does not pass with a store that proves nothing, or that has state left in RocksDB', async () => {
+  const world = await MigrationWorld.pair()
+  world.apache.delete(BROKER_2)
+  await world.pass(12_000)
+  const { config, lastRecord, root } = await world.stopMaster()
+  const failed = async (changes: object): Promise<string> => {
+    const oldStore = {
+      config,
+      lastRecord,
+      root,
+      queues: [],
+      tables: null,
+      storedMs: () => null,
+      ...changes,
+    }
+    return (await world.check({ oldStore, brokerName: 'broker-1' })).failed
+  }
+  const having = (key: string, value: string) => ({ config: new Map(config).set(key, value) })
+  match((await world.check()).failed, /has no steps until its master/)
+  match(await failed({ lastRecord: null }), /which has no messages/)
+  match(await failed(having('brokerRole', 'SLAVE')), /which belongs to a slave/)
+  match(await failed(having('popConsumerKVServiceEnable', 'true')), /keeps in-flight POP/)
+})
+
 test('timers, transactions and POP state in RocksDB do not pass', async () => {
   const world = await MigrationWorld.pair()
   for (const [settings, expected] of [
-    [{ timerRocksDBEnable: 'true' }, /timer progress/],
+    [{ timerRocksDBEnable: 'true', timerStopEnqueue: 'true' }, /^rocksdb: .*timer progress.*$/],
     [{ timerRocksDBEnable: 'true', timerRocksDBStopScan: 'true' }, /^$/],
     [{ popConsumerKVServiceEnable: 'true' }, /keeps in-flight POP/],
     [{ popConsumerKVServiceInit: 'true' }, /may still have in-flight POP/],

@@ -8,7 +8,7 @@ import { runtimeNumber } from '../../operations/runtime-values.ts'
 import { StoreReader } from '../../operations/store-reader.ts'
 import { type Check, problem, skipped, warning } from '../doctor/check.ts'
 import { RECORDS_MAX } from '../needed-messages.ts'
-import type { Member } from './facts.ts'
+import type { Member, OldStore } from './facts.ts'
 
 const HALF_TOPIC = 'RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC'
 const OP_TOPIC = 'RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC'
@@ -17,8 +17,18 @@ export async function checkRocksDb(admin: Admin, master: Member, nowMs: number):
   return [
     ...checkTimers(master),
     ...checkPop(master),
-    ...(await checkTransactions(admin, master, nowMs)),
+    ...checkNewTransactions(master),
+    ...(await checkOpenTransactions(admin, master, nowMs)),
   ]
+}
+
+/** Apache saves changed settings in its file, which therefore shows whether the state was moved before the stop. */
+export function checkStoppedRocksDb(successor: Member, { config, root }: OldStore): Check[] {
+  const master = { ...successor, config }
+  const hint = 'before a promotion, restart Apache, and repeat the check without --old-config'
+  return [...checkTimers(master), ...checkPop(master), ...checkNewTransactions(master)]
+    .filter(({ status }) => status !== 'warning')
+    .map(({ message, target }) => problem('rocksdb', target, `${root} ${message}`, hint))
 }
 
 function isOn({ config }: Member, key: string): boolean {
@@ -75,20 +85,21 @@ function checkPop(master: Member): Check[] {
   ]
 }
 
-async function checkTransactions(admin: Admin, master: Member, nowMs: number): Promise<Check[]> {
+function checkNewTransactions(master: Member): Check[] {
+  if (!isOn(master, 'transRocksDBEnable') || isOn(master, 'transWriteOriginTransHalfEnable'))
+    return []
+  const text = 'opens transactions in RocksDB, so Apogee would never resolve them'
+  const hint = `run ${setCommand(master, 'transWriteOriginTransHalfEnable', true)}`
+  return [problem('rocksdb', master.brokerName, text, hint)]
+}
+
+async function checkOpenTransactions(
+  admin: Admin,
+  master: Member,
+  nowMs: number,
+): Promise<Check[]> {
   const { brokerName, config } = master
   if (!config.has('transRocksDBEnable')) return []
-  if (isOn(master, 'transRocksDBEnable') && !isOn(master, 'transWriteOriginTransHalfEnable')) {
-    const text = 'opens transactions in RocksDB, so Apogee would never resolve them'
-    return [
-      problem(
-        'rocksdb',
-        brokerName,
-        text,
-        `run ${setCommand(master, 'transWriteOriginTransHalfEnable', true)}`,
-      ),
-    ]
-  }
   const halves = await lastRecords(admin, master, HALF_TOPIC)
   if (halves.length === 0) return []
   const outcomes = await lastRecords(admin, master, OP_TOPIC)

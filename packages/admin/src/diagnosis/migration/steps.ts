@@ -53,8 +53,10 @@ function nextOf(situation: Situation): StepId | null {
     return isClusterMigrated && nameservers.some((one) => !one.isApogee) ? 'nameservers' : null
   if (situation.isBlocked) return 'resolve'
   if (isPromotion(situation)) {
-    if (apache.length < members.length) return 'stop'
-    return hasCopy ? 'add-slaves' : 'copy'
+    const added = members.length - apache.length
+    // A promoted SYNC_MASTER needs a slave of its own.
+    if (added >= (master.config.get('brokerRole') === 'SYNC_MASTER' ? 2 : 1)) return 'stop'
+    return hasCopy || added > 0 ? 'add-slaves' : 'copy'
   }
   if (apache.length === members.length) return hasCopy ? 'configure' : 'copy'
   return apache.some((one) => one !== master) ? 'replace-slaves' : 'replace-master'

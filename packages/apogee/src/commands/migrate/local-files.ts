@@ -1,7 +1,9 @@
 // Reads the files that `migrate check` compares with the running brokers. All functions throw CONFIG_UNREADABLE.
+import { existsSync } from 'node:fs'
 import type { NewConfig } from '@apogee/admin'
+import { ApogeeError } from '@apogee/base'
 import { checkRaftState, StoppedApacheStore } from '@apogee/broker'
-import { NodeDisk } from '@apogee/env/node'
+import { isLockedByOther, NodeDisk } from '@apogee/env/node'
 import { hostAndPort } from '@apogee/remoting'
 import { readOnlyDisk } from '@apogee/store'
 import { brokerSettings } from '../../config/broker-settings.ts'
@@ -26,6 +28,13 @@ export function readNewConfig(path: string, environment: NodeJS.ProcessEnv): New
 /** Apache did not read Apogee's environment variables. Also throws like StoppedApacheStore. */
 export function readOldStore(path: string): StoppedApacheStore {
   const { config, entries } = brokerSettings({ environment: {}, path, flags: [] })
+  const root = config.values.storePathRootDir
+  // Apache unregisters early in its shutdown, and can still append to its log.
+  if (existsSync(`${root}/lock`) && isLockedByOther(`${root}/lock`))
+    throw new ApogeeError(
+      'MIGRATE_OLD_STORE_INVALID',
+      `${root} is in use: wait until its broker has exited`,
+    )
   return new StoppedApacheStore(config, entries, new NodeDisk())
 }
 

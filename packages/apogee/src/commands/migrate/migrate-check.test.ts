@@ -32,7 +32,10 @@ test('a Raft group with access control passes only with credentials', async () =
   const environment = { APOGEE_ACCESS_KEY: accessKey, APOGEE_SECRET_KEY: secretKey }
   const passed = await runCli(words, { environment })
   equal(passed.code, 0, passed.out + passed.err)
-  match(passed.out, /broker-a \(raft\): .*\nNo step is left/)
+  match(
+    passed.out,
+    /broker-a \(raft\): .*\nNo step is left.*\n\nNo check failed. Keep any old stores/,
+  )
   const denied = await runCli(words)
   equal(denied.code, 1)
   match(denied.out, /^skipped .*ADMIN_NO_PERMISSION.*Do not continue/ms)

@@ -63,7 +63,7 @@ export async function migrateCheck(
   const result = { ...resultOf(nameservers, report.checks), ...report }
   if (flags.output === 'json') await io.out.write(`${JSON.stringify(result, null, 2)}\n`)
   else {
-    const lines = [...report.sets.flatMap(setLines), '', verdict(report)].map(printableLine)
+    const lines = [...report.sets.flatMap(setLines), '', verdict(report, flags)].map(printableLine)
     await io.out.write(`${doctorText(result, io, flags.verbose === true)}${lines.join('\n')}\n`)
   }
   return report.ok ? ExitCode.OK : ExitCode.FAILURE
@@ -103,8 +103,10 @@ function setLines({ brokerName, members, nextStep, steps, topology }: SetReport)
   return [...head, ...lines]
 }
 
-function verdict({ ok, sets }: MigrationReport): string {
+function verdict({ checks, ok, sets }: MigrationReport, { oldConfig }: MigrateFlags): string {
   if (!ok) return 'Do not continue: resolve the problems and skipped checks, and check again.'
+  if (oldConfig === undefined && checks.some(({ id }) => id === 'old-store'))
+    return 'No check failed. Keep any old stores until this check passes with --old-config.'
   return sets.some(({ nextStep }) => nextStep !== null)
     ? 'The next step is safe.'
     : 'All checks passed.'

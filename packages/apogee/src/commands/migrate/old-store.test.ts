@@ -3,13 +3,26 @@ import { test } from 'node:test'
 import { Admin, checkMigration } from '@apogee/admin'
 import { BrokerConfig, StoppedApacheStore } from '@apogee/broker'
 import { ServerWorld } from '@apogee/broker/testing'
-import { SystemTopic } from '@apogee/protocol'
+import { RequestCode, SystemTopic } from '@apogee/protocol'
 import { convertStore } from '@apogee/store'
 import { DLedgerStore } from '@apogee/store/testing'
 
 const FILE_SIZE = 65_536
 
-test('a DLedger store passes against its conversion, unless that lacks the last message', async () => {
+function showApacheNameServer(admin: Admin): void {
+  // Only Apogee's NameServer reports this setting.
+  const invoke = admin.transport.invoke.bind(admin.transport)
+  admin.transport.invoke = async (address, request, timeoutMs) => {
+    const response = await invoke(address, request, timeoutMs)
+    if (request.code !== RequestCode.GET_NAMESRV_CONFIG) return response
+    return {
+      ...response,
+      body: Buffer.from(String(response.body).replace('accessControlDryRun', 'x')),
+    }
+  }
+}
+
+test('a DLedger store passes against its conversion, but not against a shorter one or a new group', async () => {
   const world = new ServerWorld(1)
   await world.startNameServer()
   const node = world.node('10.0.0.1', {
@@ -57,4 +70,20 @@ test('a DLedger store passes against its conversion, unless that lacks the last 
   match((await world.settle(findings())).join(), /^has the messages, topics, groups, offsets of/)
   old.add()
   match((await world.settle(findings())).join(), /^lacks messages of .old: T:0$/)
+
+  showApacheNameServer(admin)
+  const uncompared = async (): Promise<string> => {
+    const { checks } = await world.settle(checkMigration(deps))
+    const { message, status } = checks.find(({ id }) => id === 'old-store')!
+    return `${status}: ${message}`
+  }
+  match(await uncompared(), /^warning: was not compared/)
+  await node.stop()
+  await world.pass(1000)
+  node.simHost.replaceDisk()
+  await node.start()
+  await world.pass(30_000)
+  const queue = { address: node.address, brokerName: 'broker-a', queueId: 0 }
+  await world.settle(admin.messages.send({ topic: 'broker-a', body: Buffer.from('new') }, queue))
+  match(await uncompared(), /^skipped: was started on empty stores/)
 })
