@@ -9,7 +9,7 @@ import { apogeeCommand, startApogeeProcess } from '../harness/apogee.ts'
 import { endAllProcesses, freePorts, temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { writeConf } from '../harness/target.ts'
-import { type Client, commandOf, type Program, programsOf } from '../programs/clients.ts'
+import { commandOf, programsOf, usesGrpc } from '../programs/clients.ts'
 import { Driver, isSelected } from '../programs/driver.ts'
 import { PROGRAM_CONF, type Site } from '../programs/operator.ts'
 import { titleOf, VERSIONS } from './table.ts'
@@ -43,24 +43,16 @@ async function startProduction(dir: string): Promise<string> {
   const address = `127.0.0.1:${ports.broker}`
   const client = await RawClient.connect(address)
   await client.createTopic(TOPIC, 1)
-  for (const body of ['a', 'b']) {
-    const i = `UNIQ_KEY\u0001${body.toUpperCase().repeat(32)}\u0002`
-    const header = { a: 'p', b: TOPIC, c: 'TBW102', d: 1, e: 0, f: 0, g: Date.now(), h: 0, i }
-    equal((await client.request(codes.sendMessageV2, header, Buffer.from(body))).code, 0)
-  }
+  // Only one message, because a failure in C++ also fails the other messages of its pull.
+  const i = `UNIQ_KEY\u0001${'A'.repeat(32)}\u0002`
+  const header = { a: 'p', b: TOPIC, c: 'TBW102', d: 1, e: 0, f: 0, g: Date.now(), h: 0, i }
+  equal((await client.request(codes.sendMessageV2, header, Buffer.from('a'))).code, 0)
   client.close()
   return address
 }
 
-/** Only the Java, Go and Java gRPC clients have this program. */
-function programOf({ library }: Client): Program | undefined {
-  return programsOf(library).find(({ name }) => name === 'failBacklog')
-}
-
 describe('a rehearsal copy', { concurrency: 3 }, () => {
-  const selected = VERSIONS.filter(
-    (client) => programOf(client) !== undefined && isSelected(`${titleOf(client)} rehearsal`),
-  )
+  const selected = VERSIONS.filter((client) => isSelected(`${titleOf(client)} rehearsal`))
   if (selected.length === 0) return
   let copy: Site
   let grpcAddress: string
@@ -90,19 +82,17 @@ describe('a rehearsal copy', { concurrency: 3 }, () => {
   })
 
   for (const client of selected) {
-    test(`${titleOf(client)} rehearsal retries on the copy, and never connects to production`, async (t) => {
+    test(`${titleOf(client)} rehearsal fails a message on the copy, and never connects to production`, async (t) => {
       const home = temporaryFolder(`${client.library}-${client.version}`)
       const driver = new Driver(await commandOf(client, home), home)
       t.after(() => driver.kill())
-      const program = programOf(client)!
+      const program = programsOf(client.library).find(({ name }) => name === 'failBacklog')!
       const seen = await driver.run(
         program,
-        client.library === 'grpc' ? { ...copy, address: grpcAddress } : copy,
+        usesGrpc(client.library) ? { ...copy, address: grpcAddress } : copy,
       )
-      deepEqual(
-        { ...seen, connections },
-        { attempts: 'a 0, a 1, a 2, b 0, b 1, b 2', connections: 0 },
-      )
+      const attempts = client.library === 'csharp' ? 'a 0' : 'a 0, a 1, a 2'
+      deepEqual({ ...seen, connections }, { attempts, connections: 0 })
     })
   }
 })

@@ -33,6 +33,6 @@ func readOnlyMaster(app *App) {
 }
 
 func failBacklog(app *App) {
-	inbox := app.consume("billing", app.operator("backlog"), &Inbox{fails: always}, app.retries("billing", 2)).await(6)
+	inbox := app.consume("billing", app.operator("backlog"), &Inbox{fails: always}, app.retries("billing", 2)).await(3)
 	app.observe("attempts", sorted(inbox.each(attempt)))
 }

@@ -32,7 +32,7 @@ public final class Outages {
     public static void failBacklog(App app) throws Exception {
         app.operator("group", app.name("billing"), "concurrent");
         var attempts = new CopyOnWriteArrayList<String>();
-        app.await(6, app.consume("billing", app.operator("backlog"), one -> {
+        app.await(3, app.consume("billing", app.operator("backlog"), one -> {
             attempts.add(body(one) + " " + (one.getDeliveryAttempt() - 1));
             return false;
         }));

@@ -58,7 +58,7 @@ public final class Outages {
     }
 
     public static void failBacklog(App app) throws Exception {
-        Inbox inbox = app.consumer("billing", app.operator("backlog")).retries(2).start(one -> false).await(6);
+        Inbox inbox = app.consumer("billing", app.operator("backlog")).retries(2).start(one -> false).await(3);
         app.observe("attempts", sorted(inbox.attempts));
     }
 }

@@ -55,6 +55,7 @@ async fn run(app: App, name: &str) {
         "filters" => guarantees::filters(&app).await,
         "retry" => matrix_only::retry(&app).await,
         "undecodable" => matrix_only::undecodable(&app).await,
+        "failBacklog" => matrix_only::failBacklog(&app).await,
         _ => Err("unknown program".into()),
     };
     if let Err(error) = outcome {

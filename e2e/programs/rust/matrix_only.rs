@@ -29,3 +29,10 @@ pub async fn undecodable(app: &App) -> Outcome {
     app.observe("reads zstd", received.iter().any(|one| body(one) == "zstd"));
     Ok(())
 }
+
+pub async fn failBacklog(app: &App) -> Outcome {
+    let topic = app.operator(&["backlog"]).await;
+    let attempts = app.inbox("billing", "concurrent", &topic).await?.take(3, |_| false).await?;
+    app.observe("attempts", sorted(&attempts, |one| format!("{} {}", body(one), one.delivery_attempt() - 1)));
+    Ok(())
+}

@@ -65,7 +65,10 @@ export abstract class App {
   }
 
   async topic(): Promise<Queue> {
-    const topic = await this.operator('topic', this.name('orders'), 'last')
+    return await this.queueOf(await this.operator('topic', this.name('orders'), 'last'))
+  }
+
+  async queueOf(topic: string): Promise<Queue> {
     const route = String(
       (await this.connect(this.address).call(RequestCode.GET_ROUTEINFO_BY_TOPIC, { topic })).body,
     )
@@ -119,7 +122,7 @@ export abstract class App {
     this.print('observe', 'error', String(error).replaceAll('\n', ' '))
   }
 
-  private connect(address: string): Link {
+  connect(address: string): Link {
     const link = new Link(address, (code, opaque, fields) => this.header(code, opaque, fields))
     this.links.push(link)
     return link

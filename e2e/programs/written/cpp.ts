@@ -125,13 +125,33 @@ export async function retry(app: App): Promise<void> {
   const queue = await app.topic()
   const group = app.name('billing')
   for (const body of ['a', 'b']) await app.send(queue, body)
+  await failAll(app, queue, 2, () => queue.link)
+  const dead = await app.receive(queue, 2, { group: app.name('audit'), topic: `%DLQ%${group}` })
+  app.observe('dead letters', bodies(dead).sort())
+}
+
+/** Without a broker name, the client sends a message back to its store host. */
+export async function failBacklog(app: App): Promise<void> {
+  const queue = await app.queueOf(await app.operator('backlog'))
+  await failAll(app, queue, 1, (storeHost) => app.connect(storeHost))
+}
+
+async function failAll(
+  app: App,
+  queue: Queue,
+  count: number,
+  linkTo: (storeHost: string) => Link,
+): Promise<void> {
+  const group = app.name('billing')
   const first = await app.consume(queue)
   const retries = await app.consume(queue, { topic: `%RETRY%${group}` })
   const attempts: string[] = []
   for (const take of [first, retries, retries]) {
-    for (const { body, physicalOffset, properties, reconsumeTimes } of await take(2)) {
+    for (const { body, physicalOffset, properties, reconsumeTimes, storeHost } of await take(
+      count,
+    )) {
       attempts.push(`${body} ${reconsumeTimes}`)
-      await queue.link.call(RequestCode.CONSUMER_SEND_MSG_BACK, {
+      await linkTo(storeHost).call(RequestCode.CONSUMER_SEND_MSG_BACK, {
         group,
         offset: String(physicalOffset),
         delayLevel: 0,
@@ -142,7 +162,5 @@ export async function retry(app: App): Promise<void> {
       })
     }
   }
-  const dead = await app.receive(queue, 2, { group: app.name('audit'), topic: `%DLQ%${group}` })
   app.observe('attempts', attempts.sort())
-  app.observe('dead letters', bodies(dead).sort())
 }

@@ -118,3 +118,12 @@ function consumerOf({ group, topic }: Reader): object {
     ],
   }
 }
+
+/** The client repeats a failed message itself, and connects only to the brokers in its route. */
+export async function failBacklog(app: App): Promise<void> {
+  const received = await app.receive(await app.queueOf(await app.operator('backlog')), 1)
+  app.observe(
+    'attempts',
+    received.map(({ body, reconsumeTimes }) => `${body} ${reconsumeTimes}`),
+  )
+}

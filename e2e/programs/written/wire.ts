@@ -15,6 +15,7 @@ export interface Message {
 
 export interface Received extends Message, Omit<StoredRecord, keyof Message> {
   readonly reconsumeTimes: number
+  readonly storeHost: string
 }
 
 export type HeaderWriter = (code: number, opaque: number, fields: Fields) => string
@@ -106,6 +107,7 @@ export function decodeMessages(bytes: Buffer): Received[] {
       body: body.toString(),
       properties,
       reconsumeTimes: bytes.readInt32BE(at + 72),
+      storeHost: `${bytes.subarray(at + 64, at + 68).join('.')}:${bytes.readInt32BE(at + 68)}`,
     })
     at += bytes.readInt32BE(at)
   }
