@@ -4,13 +4,12 @@ import { equal, ok, rejects } from 'node:assert/strict'
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, type TestContext, test } from 'node:test'
-import type { MigrationReport } from '@apogee/admin'
 import { apogeeCommand } from '../harness/apogee.ts'
 import { endAllProcesses, freePorts } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
-import { type BrokerConf, writeConf } from '../harness/target.ts'
 import { until } from '../harness/until.ts'
 import { isSelected } from '../programs/driver.ts'
+import { configureGroup, controllerConfs } from './controller-pair.ts'
 import { JOURNEY_CONF, Journey } from './journey.ts'
 import {
   APACHE_VERSIONS,
@@ -23,14 +22,6 @@ import {
 
 /** The request of `mqadmin switchTimerEngine`. */
 const SWITCH_TIMER_ENGINE = 5001
-
-/** Checks the configuration for the member's next start. */
-async function configure(site: Site, member: Member, conf: BrokerConf): Promise<void> {
-  member.conf = site.version === '4.9' ? { ...conf, transactionOpBatchInterval: 0 } : conf
-  const file = writeConf(member.dir, 'apogee-broker.conf', member.conf)
-  await apogeeCommand(['config', 'check', file])
-  await site.check('--new-config', file)
-}
 
 async function restoreBackup(site: Site, store: string): Promise<void> {
   const backup = join(site.dir, 'backup')
@@ -48,7 +39,7 @@ async function fromPair(t: TestContext, version: ApacheVersion): Promise<void> {
 
   await site.check()
   await journey.rehearse((store) => restoreBackup(site, store))
-  for (const member of site.members) await configure(site, member, member.conf)
+  for (const member of site.members) await site.configure(member, member.conf)
 
   await site.replace(slave, 'apogee')
   await site.replicated()
@@ -84,7 +75,7 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
   await journey.rehearse(async (store) => await convert(await site.master(), store, '--rehearsal'))
   for (const member of members) {
     const { storePathCommitLog: _, ...kept } = member.conf
-    await configure(site, member, { ...kept, storePathRootDir: newStore(member) })
+    await site.configure(member, { ...kept, storePathRootDir: newStore(member) })
     await convert(member, newStore(member), '--ahead')
   }
 
@@ -119,36 +110,15 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
 }
 
 async function fromController(t: TestContext, version: ApacheVersion): Promise<void> {
-  const port = await freePorts(2)
-  const controlled = {
-    enableControllerMode: true,
-    controllerAddr: `127.0.0.1:${port}`,
-    allAckInSyncStateSet: true,
-    brokerId: -1,
-    brokerRole: 'SLAVE',
-  }
-  const journey = await Journey.start(t, version, [controlled, controlled])
+  const journey = await Journey.start(t, version, await controllerConfs())
   const { site } = journey
   const master = await site.master()
   const slave = site.members.find((one) => one !== master)!
   const old = { master: master.conf, slave: slave.conf }
 
-  const report = JSON.parse(await site.check('--json')) as MigrationReport
+  await site.check()
   await journey.rehearse((store) => restoreBackup(site, store))
-  const { text } = report.sets[0]!.steps.find(({ id }) => id === 'configure')!
-  const dLegerPeers = /dLegerPeers=([^,]+)/.exec(text)![1]!.replace(/\d+$/, String(port + 1))
-  const group = { enableDLegerCommitLog: true, dLegerPeers, dLegerWitnesses: 'n2' }
-  for (const [index, member] of [master, slave].entries()) {
-    const kept = Object.entries(member.conf).filter(([key]) => !(key in controlled))
-    await configure(site, member, {
-      ...Object.fromEntries(kept),
-      ...group,
-      dLegerSelfId: `n${index}`,
-    })
-  }
-  const dir = join(site.dir, 'witness')
-  const own = { dLegerSelfId: 'n2', storePathRootDir: join(dir, 'store'), storePathCommitLog: '' }
-  const witness: Member = { id: 'n2', dir, address: '', conf: { ...master.conf, ...own } }
+  const witness = await configureGroup(site, master, slave)
 
   await site.prepareStop()
   await journey.switchMaster('to Apogee', async () => {
@@ -204,6 +174,7 @@ async function fromRocksDb(t: TestContext, version: ApacheVersion): Promise<void
   await site.start(successor, 'apogee')
   await site.replicated()
   await site.check()
+  await rejects(site.check('--old-config', join(master.dir, 'broker.conf')), /is in use/)
   await site.prepareStop()
   await journey.switchMaster('to Apogee', async () => {
     await journey.stopApache(master)
@@ -226,7 +197,7 @@ const cases = Object.entries({ pair: fromPair, dledger: fromDLedger })
     { title: 'rocksdb 5.5', run: fromRocksDb, version: '5.5' },
   )
   .filter(({ title }) => isSelected(title))
-const isPauseSelected = APACHE_VERSIONS.some((version) => isSelected(`pause ${version}`))
+const isPauseSelected = process.env['APOGEE_CASE']?.includes('pause') === true
 ok(
   cases.length > 0 || isPauseSelected,
   'APOGEE_CASE must be pair, dledger, controller, rocksdb, pause, 4.9 or 5.5',

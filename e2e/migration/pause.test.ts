@@ -1,12 +1,15 @@
 // Measures how long writes pause when Apogee replaces an Apache master that has files of the default sizes.
 import { ok } from 'node:assert/strict'
 import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { assertBound, isTimingRun } from '@apogee/base/testing'
 import { logRange } from '../harness/broker-facts.ts'
 import { endAllProcesses } from '../harness/processes.ts'
 import { createTopic } from '../harness/raw-client.ts'
+import type { BrokerConf } from '../harness/target.ts'
 import { isSelected } from '../programs/driver.ts'
+import { configureGroup, controllerConfs } from './controller-pair.ts'
 import { DIRECT_TOPIC, fill, PAUSE_MAX_MS, seconds, writePause } from './direct-writes.ts'
 import { APACHE_VERSIONS, type ApacheVersion, type Member, Site } from './site.ts'
 
@@ -25,33 +28,78 @@ ok(
   `MIGRATION_GB must list sizes such as 0.5,5, but is "${sizesText}"`,
 )
 
-async function measure(t: TestContext, version: ApacheVersion, gigabytes: number): Promise<number> {
-  const site = await Site.create(version, [
-    APACHE_DEFAULTS,
-    { ...APACHE_DEFAULTS, brokerRole: 'SLAVE', brokerId: 1 },
-  ])
-  const [master, slave] = site.members as [Member, Member]
+interface Path {
+  readonly name: string
+  readonly version: ApacheVersion
+  /** A member with `brokerId=1` runs Apogee from the start. */
+  confs(): BrokerConf[] | Promise<BrokerConf[]>
+  /** Runs the steps before Apache stops, and returns those that follow. */
+  prepare(site: Site, master: Member, slave: Member): Switch | Promise<Switch>
+}
+type Switch = () => Promise<unknown>
+
+const SLAVE = { brokerRole: 'SLAVE', brokerId: 1 }
+const PATHS: readonly Path[] = [
+  ...APACHE_VERSIONS.map(
+    (version): Path => ({
+      name: 'pair',
+      version,
+      confs: () => [{}, SLAVE],
+      prepare: (site, master) => () => site.start(master, 'apogee'),
+    }),
+  ),
+  {
+    name: 'controller',
+    version: '5.5',
+    confs: controllerConfs,
+    async prepare(site, master, slave) {
+      const witness = await configureGroup(site, master, slave)
+      return () => Promise.all([witness, slave, master].map((one) => site.start(one, 'apogee')))
+    },
+  },
+  {
+    name: 'rocksdb',
+    version: '5.5',
+    confs: () => [{ storeType: 'defaultRocksDB' }, SLAVE],
+    prepare: (site, master, slave) => async () => {
+      await site.check('--old-config', join(master.dir, 'broker.conf'))
+      slave.conf = { ...slave.conf, brokerRole: 'ASYNC_MASTER', brokerId: 0 }
+      await site.replace(slave, 'apogee')
+    },
+  },
+]
+
+async function measure(t: TestContext, path: Path, gigabytes: number): Promise<number> {
+  const confs = (await path.confs()).map((conf) => ({ ...APACHE_DEFAULTS, ...conf }))
+  const site = await Site.create(path.version, confs)
+  const apache = site.members.filter(({ conf }) => conf['brokerId'] !== SLAVE.brokerId)
   try {
-    await site.start(master, 'apache')
-    await site.start(slave, 'apogee')
+    for (const one of site.members)
+      await site.start(one, apache.includes(one) ? 'apache' : 'apogee')
+    const master = await site.master()
+    const slave = site.members.find((one) => one !== master)!
     await createTopic(master.address, DIRECT_TOPIC, 1)
     await fill(master.address, gigabytes * 1e9)
     await site.replicated()
     const before = await logRange(master.address)
+    const startApogee = await path.prepare(site, master, slave)
     await site.prepareStop()
     let stopMs = 0
     const pauseMs = await writePause(site, async () => {
       const signalMs = performance.now()
-      await site.stop(master)
+      await Promise.all(
+        [slave, master].filter((one) => apache.includes(one)).map((one) => site.stop(one)),
+      )
       stopMs = performance.now() - signalMs
-      await site.start(master, 'apogee')
+      await startApogee()
     })
     t.diagnostic(
       `${gigabytes} GB: writes paused for ${seconds(pauseMs)}; Apache took ${seconds(stopMs)} to stop`,
     )
-    const after = await logRange(master.address)
+    const after = await logRange((await site.master()).address)
     ok(after.min === before.min && after.max > before.max, 'the log continues')
     await site.replicated()
+    assertBound(pauseMs - stopMs <= PAUSE_MAX_MS, `writes paused for ${seconds(pauseMs)}`)
     return pauseMs
   } finally {
     await endAllProcesses()
@@ -60,13 +108,13 @@ async function measure(t: TestContext, version: ApacheVersion, gigabytes: number
   }
 }
 
-for (const version of APACHE_VERSIONS.filter((one) => isSelected(`pause ${one}`))) {
-  test(`the pause of a ${version} pair does not grow with its store`, {
+for (const path of PATHS.filter(({ name, version }) => isSelected(`pause ${name} ${version}`))) {
+  test(`the pause of ${path.name} ${path.version} does not grow with the store`, {
     timeout: 1_800_000,
   }, async (t) => {
     const pauses: number[] = []
-    for (const size of sizes) pauses.push(await measure(t, version, size))
-    const limitMs = Math.min(PAUSE_MAX_MS, GROWTH_MAX * pauses[0]!)
+    for (const size of sizes) pauses.push(await measure(t, path, size))
+    const limitMs = GROWTH_MAX * pauses[0]!
     assertBound(Math.max(...pauses) <= limitMs, `a pause exceeds ${seconds(limitMs)}`)
   })
 }

@@ -14,7 +14,7 @@ import { apogeeCommand, startApogeeBroker, startApogeeProcess } from '../harness
 import { logRange } from '../harness/broker-facts.ts'
 import { freePorts, type RunningProcess, temporaryFolder } from '../harness/processes.ts'
 import { waitForRoute } from '../harness/raw-client.ts'
-import { type BrokerConf, commonBrokerConf, type TargetKind } from '../harness/target.ts'
+import { type BrokerConf, commonBrokerConf, type TargetKind, writeConf } from '../harness/target.ts'
 import { until } from '../harness/until.ts'
 
 export const APACHE_VERSIONS = ['4.9', '5.5'] as const
@@ -80,6 +80,14 @@ export class Site {
   /** Runs `apogee migrate check`, with a timeout that suits a busy machine. */
   async check(...flags: string[]): Promise<string> {
     return await this.command('migrate', 'check', '--timeout', '10s', ...flags)
+  }
+
+  /** Checks the configuration for the member's next start. */
+  async configure(member: Member, conf: BrokerConf): Promise<void> {
+    member.conf = this.version === '4.9' ? { ...conf, transactionOpBatchInterval: 0 } : conf
+    const file = writeConf(member.dir, 'apogee-broker.conf', member.conf)
+    await apogeeCommand(['config', 'check', file])
+    await this.check('--new-config', file)
   }
 
   async start(member: Member, kind: TargetKind): Promise<void> {
