@@ -2,9 +2,12 @@
 import { join } from 'node:path'
 import type { MigrationReport } from '@apogee/admin'
 import { freePorts } from '../harness/processes.ts'
+import { RawClient } from '../harness/raw-client.ts'
 import type { BrokerConf } from '../harness/target.ts'
-import type { Member, Site } from './site.ts'
+import { BROKER_NAME, type Member, type Site } from './site.ts'
 
+/** The request of `mqadmin getSyncStateSet`. */
+const GET_SYNC_STATE = 1006
 const CONTROLLED = {
   enableControllerMode: true,
   allAckInSyncStateSet: true,
@@ -37,4 +40,22 @@ export async function configureGroup(site: Site, master: Member, slave: Member):
   const dir = join(site.dir, 'witness')
   const own = { dLegerSelfId: 'n2', storePathRootDir: join(dir, 'store'), storePathCommitLog: '' }
   return { id: 'n2', dir, address: '', conf: { ...master.conf, ...own } }
+}
+
+/** Returns the addresses of the members that the controller may elect. */
+export async function syncStateSet(controllerAddr: string): Promise<string[]> {
+  const client = await RawClient.connect(controllerAddr)
+  try {
+    const { body } = await client.request(
+      GET_SYNC_STATE,
+      {},
+      Buffer.from(JSON.stringify([BROKER_NAME])),
+    )
+    const { replicasInfoTable } = JSON.parse(String(body)) as {
+      replicasInfoTable: Record<string, { inSyncReplicas: { brokerAddress: string }[] }>
+    }
+    return replicasInfoTable[BROKER_NAME]!.inSyncReplicas.map((one) => one.brokerAddress)
+  } finally {
+    client.close()
+  }
 }

@@ -9,7 +9,7 @@ import { endAllProcesses, freePorts } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
 import { isSelected } from '../programs/driver.ts'
-import { configureGroup, controllerConfs } from './controller-pair.ts'
+import { configureGroup, controllerConfs, syncStateSet } from './controller-pair.ts'
 import { JOURNEY_CONF, Journey } from './journey.ts'
 import {
   APACHE_VERSIONS,
@@ -128,13 +128,16 @@ async function fromController(t: TestContext, version: ApacheVersion): Promise<v
   await site.replicated()
   await site.check()
 
-  await site.command('broker', 'lead', `${BROKER_NAME}/n0`)
-  await site.stop(slave)
+  // The controller can have elected the slave during the shutdown.
+  const electable = await syncStateSet(String(old.master['controllerAddr']))
+  const [first, second] = electable.includes(master.address) ? [master, slave] : [slave, master]
+  await site.command('broker', 'lead', `${BROKER_NAME}/${first.conf['dLegerSelfId']}`)
+  await site.stop(second)
   master.conf = old.master
   slave.conf = old.slave
-  await journey.switchMaster('back to Apache', () => site.replace(master, 'apache'))
+  await journey.switchMaster('back to Apache', () => site.replace(first, 'apache'))
   await site.stop(witness)
-  await site.start(slave, 'apache')
+  await site.start(second, 'apache')
   await journey.finish()
 }
 

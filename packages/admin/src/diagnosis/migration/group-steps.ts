@@ -59,7 +59,7 @@ export function dledgerSteps(situation: Situation): Draft[] {
 }
 
 export function controllerSteps(situation: Situation): Draft[] {
-  const { master, members } = situation
+  const { members } = situation
   // The replication ports are already open between the members, and a Raft group has no other use for them.
   const peers = members.map(({ address, config }) =>
     hostAndPort(config.get('brokerIP2') || hostOf(address), Number(config.get('haListenPort'))),
@@ -91,7 +91,7 @@ export function controllerSteps(situation: Situation): Draft[] {
     ],
     [
       'check-again',
-      `Check the Raft group. For a rollback, keep the controllers, and note that ${master.address} was the master.`,
+      'Check the Raft group. For a rollback, keep the controllers and the old files.',
       checkCommand(situation),
     ],
   ]
