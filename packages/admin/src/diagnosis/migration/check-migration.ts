@@ -134,6 +134,8 @@ async function checkCluster(run: Run): Promise<SetReport[]> {
     if (status === 'ok' || (status === 'skipped' && OPTIONAL.test(id))) continue
     // Mixed versions are the purpose of a migration.
     if (id === 'versions') continue
+    // A file for Apache's lite topics has this setting, and a rollback needs it. `features` finds light message queues.
+    if (id === 'settings' && check.message.startsWith('enableMultiDispatch=')) continue
     if (AVAILABILITY.test(id) || !others.has(target.split(/[/, ]/)[0]!)) checks.push(check)
   }
   for (const { address, config } of nameservers.filter((one) => !one.isApogee))

@@ -31,6 +31,14 @@ test('a master on RocksDB, or a read-only one, is replaced by a slave', async ()
   ])
 })
 
+test('a slave passes with the settings that Apache needs for lite topics', async () => {
+  const world = await MigrationWorld.pair()
+  world.apache.delete(BROKER_2)
+  for (const address of [BROKER_1, BROKER_2])
+    world.settings[address] = { enableLmq: 'true', enableMultiDispatch: 'true' }
+  deepEqual(await nextOf(world), ['', 'stop', 10])
+})
+
 test("a slave may be promoted only if it has the end of the stopped master's log", async () => {
   for (const isCut of [false, true]) {
     const world = await MigrationWorld.pair()
