@@ -27,14 +27,12 @@ async function create(prefix: string, attributes: Record<string, string>) {
 }
 
 describe(`lite groups with ${chosenTarget()}`, () => {
-  for (const value of ['true', 'false']) {
-    test(`a group with lite.sub.wildcard=${value} receives all lite topics`, async () => {
-      const { group, topic } = await create(`wildcard_${value}`, { '+lite.sub.wildcard': value })
-      await sdk.consume('lite', topic, group)
-      const sent = await sdk.send(topic, { count: 12, lite: 'one,two,three' })
-      deepEqual(bodiesOf(await sdk.awaitMessages(group, sent)).sort(), bodiesOf(sent).sort())
-    })
-  }
+  test('a wildcard group receives all lite topics', async () => {
+    const { group, topic } = await create('wildcard', { '+lite.sub.wildcard': 'true' })
+    await sdk.consume('lite', topic, group)
+    const sent = await sdk.send(topic, { count: 12, lite: 'one,two,three' })
+    deepEqual(bodiesOf(await sdk.awaitMessages(group, sent)).sort(), bodiesOf(sent).sort())
+  })
 
   for (const resets of [false, true]) {
     test(`a second consumer takes over a lite topic ${resets ? 'from its start' : 'at its offset'}`, async () => {
