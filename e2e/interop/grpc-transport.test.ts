@@ -40,9 +40,10 @@ before(async () => {
   port = await freePorts(6)
   const ports = ['--port', String(port + 2), '--namesrv-port', String(port + 4)]
   const own = ['--store', join(dir, 'store'), '--set', `grpcServerPort=${port + 5}`]
-  // By default, a broker refuses sends that have been queued for 200 ms. A burst takes longer on a busy machine.
+  // By default, a broker refuses sends that wait 2 s for their turn, or while a write takes 1 s. A busy machine is slower.
   const queueWait = ['--set', `waitTimeMillsInSendQueue=${WAIT_MS}`]
-  args = [...ports, '--http-port', '0', ...own, ...queueWait]
+  const diskWait = ['--set', `osPageCacheBusyTimeOutMills=${WAIT_MS}`]
+  args = [...ports, '--http-port', '0', ...own, ...queueWait, ...diskWait]
   server = await startApogeeProcess('start', args, dir)
   await createTopic(`127.0.0.1:${port + 2}`, TOPIC, 4)
   await waitForRoute(`127.0.0.1:${port + 4}`, TOPIC)

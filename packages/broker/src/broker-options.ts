@@ -76,6 +76,7 @@ export function storeOptions(
     indexEnabled: values.messageIndexEnable,
     indexSlots: values.maxHashSlotNum,
     indexEntries: values.maxIndexNum,
+    pendingAgeMaxMs: values.osPageCacheBusyTimeOutMills,
     flushIntervalMs: values.flushIntervalCommitLog,
     cleanIntervalMs: values.cleanResourceInterval,
     ...runtimeStoreOptions(config),

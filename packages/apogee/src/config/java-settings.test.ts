@@ -44,6 +44,7 @@ test('an unusable value that earlier releases ignored causes only a warning, eve
   for (const environment of [
     { ROCKETMQ_ZONE_MODE: 'yes' },
     { ROCKETMQ_LITE_SUBSCRIPTION_CHECK_TIMEOUT_MILLS: '0' },
+    { ROCKETMQ_OS_PAGE_CACHE_BUSY_TIME_OUT_MILLS: '500' },
     { ROCKETMQ_MAX_MSGS_NUM_BATCH: '100' },
     { ROCKETMQ_DISAPPEAR_TIME_AFTER_START: '5000' },
     { JAVA_OPT: '-Drocketmq.zone=$ZONE' },

@@ -176,6 +176,14 @@ export const connectionKeys = {
     why: 'A burst is absorbed by TCP backpressure, and only a send that would soon time out is rejected.',
     help: 'Maximum time that a send request can be queued. Keep it below the send timeout of the producers, which is 3 s by default.',
   },
+  osPageCacheBusyTimeOutMills: {
+    type: 'long',
+    default: 1000,
+    min: 1000,
+    unit: 'ms',
+    lenient: true,
+    help: 'While a message has waited longer than this for the disk, new sends are rejected with SYSTEM_BUSY.',
+  },
   waitTimeMillsInPullQueue: {
     type: 'long',
     default: 5000,

@@ -17,7 +17,6 @@ export const storeInertKeys: readonly ConfigKey[] = [
       ['commitCommitLogThoroughInterval', 'int', 200],
       ['warmMapedFileEnable', 'bool', false],
       ['debugLockEnable', 'bool', false],
-      ['osPageCacheBusyTimeOutMills', 'long', 1000],
       ['transientStorePoolEnable', 'bool', false],
       ['transientStorePoolSize', 'int', 5],
       ['fastFailIfNoBufferInStorePool', 'bool', false],

@@ -162,3 +162,17 @@ test('a stop answers every send that it took', async () => {
   const answers = await world.settle(Promise.all(sends))
   deepEqual(new Set(answers.map((answer) => answer.code)), new Set([ResponseCode.SUCCESS]))
 })
+
+test('sends are accepted during a stall that is shorter than osPageCacheBusyTimeOutMills', async () => {
+  const values = { flushDiskType: 'SYNC_FLUSH', osPageCacheBusyTimeOutMills: 5000 } as const
+  const world = new BrokerWorld(30_012, values)
+  await world.start()
+  const client = world.client('10.0.0.2')
+  await sendWith(world, client, { topic: 'orders' })
+  world.host.disk.faults.failWhen(({ kind }) => kind === 'sync', { stallMs: 4000 }, 1)
+  const first = sendWith(world, client, {})
+  await world.pass(2000)
+  equal((await sendWith(world, client, {})).code, ResponseCode.SUCCESS)
+  equal((await first).code, ResponseCode.SUCCESS)
+  await world.stop()
+})
