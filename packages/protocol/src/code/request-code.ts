@@ -251,6 +251,14 @@ export const ApogeeRequestCode = {
   GET_EVENTS: 0x41d0,
   /** Takes a SamplesHeader, and returns BrokerSamples. */
   GET_SAMPLES: 0x41d1,
+  /** The brokers of one name at both sites tell each other which site is the primary. */
+  EXCHANGE_SITE: 0x4230,
+  /** A standby asks its master to stop writes for a planned switch. */
+  STOP_SITE_WRITES: 0x4231,
+  /** See SwitchSiteRequestHeader. */
+  SWITCH_SITE: 0x4232,
+  /** Makes a broker of the primary site forget the other sites, until one of them contacts it again. */
+  FORGET_STANDBY: 0x4233,
 } as const
 
 let names: ReadonlyMap<number, string> | null = null

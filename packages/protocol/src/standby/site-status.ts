@@ -1,0 +1,57 @@
+// The operator's view of a cluster with two sites. Apache RocketMQ has none of this.
+
+/** A standby registers with this number plus the brokerId that it would otherwise have as a master, slave or follower. */
+export const STANDBY_ID_BASE = 1_000_000
+
+/** The entry of GET_BROKER_RUNTIME_INFO with a SiteStatus as JSON. Absent if the broker knows no other site. */
+export const SITE_STATUS_KEY = 'siteStatus'
+
+/** The data that a disaster would lose. */
+export interface StandbyLag {
+  /** The age of the oldest message that the standby lacks. Without contact, the time since it was last known current. */
+  readonly ms: number
+  /** Records, including those of system topics. Null while a standby has no contact. */
+  readonly messages: number | null
+  /** Whether `messages` is extrapolated from the first part of the backlog. */
+  readonly isEstimate: boolean
+}
+
+export interface StandbyReport {
+  readonly address: string
+  readonly isConnected: boolean
+  readonly lag: StandbyLag
+}
+
+export interface SiteStatus {
+  readonly role: 'primary' | 'standby'
+  /** Wall time of the latest switch that this broker knows; 0 without one. It always rises. */
+  readonly switchedAtMs: number
+  /** The NameServers of each other site, in the form of namesrvAddr. A standby follows the first. */
+  readonly otherSites: readonly string[]
+  /** Whether this is the primary site's master or leader, even if a switch has stopped its writes. */
+  readonly isMaster: boolean
+  /** Whether a planned switch has stopped the writes of this primary, or this standby is performing one. */
+  readonly isSwitching: boolean
+  /** False on a primary, and on a standby that is configured as a slave or has never replicated. */
+  readonly canBePromoted: boolean
+  readonly logEnd: number
+  /** Store time of the last record; 0 without one. */
+  readonly lastMessageMs: number
+  /** On a standby: the master or leader from which it is replicating right now. */
+  readonly source: string | null
+  /** A standby's own lag, or on a master that of its most current standby. Null if unknown. */
+  readonly lag: StandbyLag | null
+  /** On a master: the standbys that have contacted it since its start. */
+  readonly standbys: readonly StandbyReport[]
+  /** When this standby last discarded its log to copy it again; 0 if it never has. */
+  readonly reseededAtMs: number
+  /** Why a standby does not replicate, or why a master has none. The message includes the next step. */
+  readonly problem: { readonly code: string; readonly message: string } | null
+}
+
+/**
+ * SWITCH_SITE makes the receiver's site the primary of its broker name. It succeeds once that is durable, or if it already
+ * is so; the broker then restarts in place. A refusal's remark starts with a code in brackets. After STANDBY_BEHIND and
+ * STANDBY_SWITCH_FAILED, the primary continues, and the request can be repeated.
+ */
+export const SwitchSiteRequestHeader = { acceptLoss: 'boolean' } as const
