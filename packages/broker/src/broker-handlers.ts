@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import { encodeSettingList, UniqKeySource } from '@apogee/protocol'
+import { encodeSettingList, SITE_STATUS_KEY, UniqKeySource } from '@apogee/protocol'
 import type { Handler } from '@apogee/remoting'
 import { acceptLossHandler } from './admin/accept-loss.ts'
 import { brokerConfigHandlers } from './admin/broker-config-admin.ts'
@@ -35,6 +35,7 @@ import { consumerOffsetHandlers } from './position/consumer-offset.ts'
 import { queueOffsetHandlers } from './position/queue-offset.ts'
 import { TimestampInquiries } from './position/timestamp-inquiries.ts'
 import { pullHandlers } from './pull/pull-message.ts'
+import { siteHandlers } from './replication/standby/site-handlers.ts'
 import { recallHandlers } from './send/recall-message.ts'
 import { sendBackHandlers } from './send/send-back.ts'
 import { sendHandlers } from './send/send-message.ts'
@@ -206,6 +207,8 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
         if (remotingAddress !== null) info.set('proxyRemotingAddress', remotingAddress)
         const { unsupported } = services.config
         if (unsupported.size > 0) info.set('unsupportedSettings', encodeSettingList(unsupported))
+        const site = services.site.status()
+        if (site !== null) info.set(SITE_STATUS_KEY, JSON.stringify(site))
         const port = deps.fastPort()
         return port === null ? info : info.set('fastListenPort', String(port))
       },
@@ -221,6 +224,7 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
     ...divergenceHandlers({ ...services, clock }),
     acceptLossHandler({ ...services, clock, log }),
     ...backupHandlers({ ...services, clock, disk }),
+    ...siteHandlers(services),
     ...services.users.handlers(),
   ]
 }

@@ -27,6 +27,7 @@ import { OffsetResets } from './replication/raft/offset-resets.ts'
 import { ReplicaState } from './replication/replica-state.ts'
 import { LoggedDeletions } from './replication/slave/logged-deletions.ts'
 import { SlaveOffsets } from './replication/slave/slave-offsets.ts'
+import { SiteFile } from './replication/standby/site-state.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
 import { RequestMetrics } from './stats/request-metrics.ts'
 import { SilentFailures } from './stats/silent-failures.ts'
@@ -53,6 +54,7 @@ export interface MemoryServices extends TableOwners {
   retryOwners: RetryOwners
   fences: Fences
   loggedDeletions: LoggedDeletions
+  siteFile: SiteFile
   consumers: ConsumerManager
   producers: ProducerManager
   recentProducers: RecentProducers
@@ -71,6 +73,7 @@ export function memoryServices(
   { env, hasOwnNameServer = false, log, machine }: BrokerDeps,
 ): MemoryServices {
   const rehearsal = checkRehearsal(config.values, env.disk, hasOwnNameServer)
+  const siteFile = new SiteFile(config, { ...env, log }, rehearsal !== null)
   const { clock } = env
   const common = { clock, log }
   const stats = new BrokerStats({ dayOf: dayOf(machine ?? {}) }, { clock })
@@ -102,6 +105,7 @@ export function memoryServices(
   return {
     config,
     rehearsal,
+    siteFile,
     rehearsalHosts: rehearsal && new RehearsalHosts(advertised.storeHostBytes),
     advertised,
     access,

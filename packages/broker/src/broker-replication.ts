@@ -12,7 +12,7 @@ import { flushTables } from './broker-tables.ts'
 import { raftFolder } from './config/raft-group.ts'
 import type { Role } from './config/role.ts'
 import { apacheReplicaOf } from './handover/apache-replica.ts'
-import { boundOffsets } from './offset/bound-offsets.ts'
+import { boundOffsets, lowerOffsets } from './offset/bound-offsets.ts'
 import { anyReplica } from './peers/addressee.ts'
 import { lacksEndOf } from './replication/apache-master-log.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
@@ -78,7 +78,7 @@ export async function reconcileTables(
     if (result.truncation === null) await giveUpRepairs(base)
     advanceToProgress(base, log)
     boundOffsets(base.offsets, store)
-  }
+  } else adjustToSite(base, log)
   base.logBreaks.started(
     {
       position: divergedAt ?? store.maxPhysicalOffset,
@@ -106,6 +106,21 @@ export async function reconcileTables(
     [files.replicaState, files.identity, files.logBreaks].map((one) => one.saveSoon()),
   )
   return result
+}
+
+/** Prepares the tables of a standby, or of a promoted one that founds a Raft group like a master. */
+function adjustToSite(base: BaseServices, log: Logger): void {
+  const { logBreaks, offsets, siteFile, slaveOffsets, store, topics } = base
+  const isFounder = siteFile.state.promotion === 'founder'
+  if (!isFounder && !siteFile.isStandby) return
+  // Offsets that this broker accepted as a replica may count messages that the other site never had.
+  slaveOffsets.clear()
+  base.lockOwners.clear()
+  if (isFounder || siteFile.state.ownFrom >= 0) lowerOffsets(offsets, store)
+  if (!isFounder) return
+  topics.takeOver()
+  logBreaks.markLoss()
+  advanceToProgress(base, log)
 }
 
 /** Ends the repairs that no slave has completed. Rejects with CONFIG_FILE_DAMAGED instead of serving without a table. */
@@ -226,7 +241,8 @@ function tableDamageOf(
   return repairs.isDue || skippedTo > 0 ? { hasDamagedFile: repairs.isDue, skippedTo } : undefined
 }
 
-function storeRoleOf({ groups, replicaState, store, topics }: BaseServices): StoreRole {
+function storeRoleOf({ groups, replicaState, siteFile, store, topics }: BaseServices): StoreRole {
+  if (siteFile.state.promotion === 'founder') return 'master'
   const hasTopics = [...topics.all()].some(({ topicName }) => !topics.isSystemTopic(topicName))
   if (store.replication.appended === 0 && !hasTopics && !groups.hasUserGroups) return 'empty'
   return replicaState.wasSlave || replicaState.converted ? 'slave' : 'master'

@@ -15,6 +15,7 @@ import {
 } from './broker-replication.ts'
 import { withRetention } from './broker-retention.ts'
 import { type BaseServices, baseServices, type OpenedStore, openStore } from './broker-store.ts'
+import { flushTables } from './broker-tables.ts'
 import { BrokerUsers } from './broker-users.ts'
 import { ReturningConsumers } from './clients/returning-consumers.ts'
 import { raftFolder } from './config/raft-group.ts'
@@ -33,6 +34,7 @@ import { advanceToProgress } from './replication/emptied-queues.ts'
 import type { LogUsers } from './replication/log-users.ts'
 import type { MasterServices } from './replication/master-services.ts'
 import type { SlaveService } from './replication/slave/slave-service.ts'
+import { Site } from './replication/standby/site.ts'
 import { type LogTruncation, pruneDivergedTails } from './replication/truncate-diverged-log.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { RecentSends } from './send/dedup/recent-sends.ts'
@@ -62,6 +64,7 @@ export interface BrokerServices extends BaseServices, ReplicationServices {
   crashed: boolean
   /** See TailRecoveryResult.cut. */
   startTruncation: LogTruncation | null
+  site: Site
   /** Null on a master. */
   slave: SlaveService | null
 }
@@ -167,16 +170,27 @@ async function servicesOf(
     resolutions: new Resolutions(base),
     unread,
   }
-  return {
-    ...parts,
-    ...positionServices(parts, groupStarts, deps),
-    groupStarts,
-    crashed: opened.report.crashed,
-    startTruncation: tailRecovery.truncation,
-    metrics: new BrokerMetrics({ ...parts, clock }),
-    spreader: new TopicSpreader(config, { client, peers, clock, log, topics }),
-    slave: slaveService(parts, { clock, log }),
-  }
+  return withSite(
+    {
+      ...parts,
+      ...positionServices(parts, groupStarts, deps),
+      groupStarts,
+      crashed: opened.report.crashed,
+      startTruncation: tailRecovery.truncation,
+      metrics: new BrokerMetrics({ ...parts, clock }),
+      spreader: new TopicSpreader(config, { client, peers, clock, log, topics }),
+      slave: slaveService(parts, { clock, log }),
+    },
+    deps,
+  )
+}
+
+function withSite(
+  services: Omit<BrokerServices, 'site'>,
+  { diverged, env, log }: StartDeps,
+): BrokerServices {
+  const flush = (): Promise<Error[]> => flushTables(services.files)
+  return { ...services, site: new Site({ ...services, env, log, flush, restart: diverged }) }
 }
 
 function transactionService(

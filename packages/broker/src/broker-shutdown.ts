@@ -96,6 +96,7 @@ export class BrokerShutdown {
     while (services.longPolling.isResuming)
     const leftMs = Math.max(0, untilMs - clock.monotonicMs())
     await Promise.all(this.deps.servers.map((server) => server.stop(leftMs)))
+    services.site.stop()
     services.stats.stop()
     services.receiveLimits.stop()
     services.slave?.stop()
@@ -110,6 +111,8 @@ export class BrokerShutdown {
       ha.raft.tables.appendProgress()
       ha.stop()
     }
+    services.site.source.stop()
+    if (services.site.exists) await services.siteFile.settled()
     services.claim.stop()
     const unwritten = await writeAll(services)
     await services.client.close()
@@ -130,7 +133,10 @@ export class BrokerShutdown {
     const before = this.progressFetches()
     const isFetched = (): boolean => {
       const slaves = ha.master?.peers.filter(({ protocol }) => protocol === 'apogee').length ?? 0
-      return this.progressFetches().every((count, at) => count - before[at]! >= slaves)
+      const standbys = this.services.site.source.peers.length
+      return this.progressFetches().every(
+        (count, at) => count - before[at]! >= (slaves && slaves + standbys),
+      )
     }
     while (clock.monotonicMs() < endMs && !isFetched()) {
       await sleep(clock, FINISH_POLL_MS)

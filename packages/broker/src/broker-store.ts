@@ -163,7 +163,14 @@ export function baseServices(
   const client = new RemotingClient(clientOptions(config.values, clientTls), { env, log, signer })
   const peers = new PeerClient({ client, clock, log })
   const claim = new OwnClaim({ ...memory, clock, store })
-  const outer = new BrokerOuterApi(config, { claim, client, clock, log, topics })
+  const outer = new BrokerOuterApi(config, {
+    claim,
+    client,
+    clock,
+    log,
+    topics,
+    isStandby: memory.siteFile.isStandby,
+  })
   const expiry = new MessageExpiry({ ...memory, store, clock })
   const decodeGuard = new DecodeGuard({ ...memory, store, clock, log })
   const limits = { decodeGuard, expiry, receiveLimits: new ReceiveLimits(memory.groups, clock) }

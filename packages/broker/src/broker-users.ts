@@ -81,6 +81,12 @@ export class BrokerUsers {
     return (await this.service?.close()) ?? null
   }
 
+  /** See UserSync.exchangeWith. */
+  async exchangeWith(address: string): Promise<boolean> {
+    if (this.sync === null || this.service!.control.inner === null) return true
+    return await this.sync.exchangeWith(address)
+  }
+
   handlers(): Handler[] {
     const users = this.service
     const member = (): string => this.member(this.ownId())

@@ -35,7 +35,13 @@ import { refuseMisdirected } from './peers/addressee.ts'
 import { replicationHost } from './peers/replication-host.ts'
 import { FileSizeFollower } from './replication/file-size-follower.ts'
 import { startReplication } from './replication/ha-services.ts'
-import { forRole, forUnadmitted, install } from './replication/master-only.ts'
+import {
+  forRole,
+  forStandby,
+  forSwitching,
+  forUnadmitted,
+  install,
+} from './replication/master-only.ts'
 import {
   divergedTailPath,
   type LogTruncation,
@@ -149,12 +155,14 @@ export class Broker {
       const port = early || asked
       this.advertised.listensOn(port)
       const services = await this.openServices(asked)
-      const { ha, role, store } = services
+      const { ha, role, site, store } = services
       if (services.startTruncation !== null) {
         this.diverged(services.startTruncation)
         return { port, fastPort: 0, haPort: 0 }
       }
+      if (site.exists) await site.start()
       const haPort = ha.raft ? 0 : await startReplication(ha, this.config, store.replication)
+      site.source.share(haPort)
       const { env, keepConfig, log, machine = {} } = this.deps
       const handlerDeps = { env, log, machine, fastPort: () => this.openFastPort, keepConfig }
       enforceRevocations(services, env.clock)
@@ -164,7 +172,7 @@ export class Broker {
       const isMaster = ha.raft === null && this.config.values.brokerRole !== 'SLAVE'
       const first = isMaster
         ? forUnadmitted(handlers, this.config, null)
-        : forRole(handlers, this.config)
+        : (services.siteFile.isStandby ? forStandby : forRole)(handlers, this.config)
       this.registry.add(...first)
       if (early === 0) await this.listen(asked, this.registry)
       const mainPortOnly = handlers.filter((one) => one.mainPortOnly).map(({ code }) => code)
@@ -179,6 +187,7 @@ export class Broker {
       if (isMaster) await this.admit(services, addresses, handlers, registries)
       else if (ha.raft === null) services.outer.start(addresses)
       else await this.joinRaftGroup({ services, member: ha, handlers, registries, addresses, log })
+      site.started()
       return { port, fastPort: this.openFastPort, haPort }
     } catch (error) {
       await this.stopAndLog(0)
@@ -311,10 +320,15 @@ export class Broker {
   ): Promise<void> {
     const { env, log } = this.deps
     let isServing = false
+    const { writes } = services.site
+    writes.onChange = () => {
+      if (isServing)
+        install(registries, writes.isStopped ? forSwitching(handlers, this.config) : handlers)
+    }
     const serve = (): void => {
       isServing = true
       services.masterServices.start()
-      install(registries, handlers)
+      writes.onChange()
     }
     const fenceMaster = (by: string): void => {
       install(registries, forUnadmitted(handlers, this.config, by))
@@ -388,7 +402,7 @@ export class Broker {
   }
 
   private async truncateAndRestart(truncation: LogTruncation): Promise<void> {
-    const { copies, store } = this.open!
+    const { copies, site, siteFile, store } = this.open!
     const isRaft = this.config.values.enableDLegerCommitLog
     const mayBeDamage = !isRaft && truncation.keeps === undefined
     const isRepaired = mayBeDamage && (await copies.agreesAfterRepair(store, truncation.at))
@@ -402,7 +416,8 @@ export class Broker {
     if (!isRepaired) logTruncation(this.deps.log, truncation, tailPath)
     // A master must not take another send, which would make its log differ from the slave's.
     const isMaster = !isRaft && this.config.values.brokerRole !== 'SLAVE'
-    await this.stopAndLog(isMaster ? 0 : TRUNCATE_GRACE_MS)
+    const hasNoClients = siteFile.isStandby || site.writes.isStopped
+    await this.stopAndLog(isMaster || hasNoClients ? 0 : TRUNCATE_GRACE_MS)
     try {
       if (!isRepaired) await truncateDivergedLog(store, this.deps, truncation, tailPath)
     } catch (error) {

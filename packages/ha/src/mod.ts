@@ -9,6 +9,7 @@ export type {
   HaProtocol,
   HaSlaveOptions,
 } from './master-slave/ha-options.ts'
+export { type HaDeps, quietLogger } from './master-slave/ha-options.ts'
 export { HaSlave, type HaTarget, type SlaveConflicts } from './master-slave/ha-slave.ts'
 export type { HaPeerStatus, HaSlaveState, HaSlaveStatus } from './master-slave/ha-status.ts'
 export type { MasterConflicts } from './master-slave/master-connection.ts'

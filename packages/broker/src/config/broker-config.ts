@@ -38,6 +38,8 @@ export class BrokerConfig {
   /** The Java properties and proxy settings of this process that are set, but have no effect. */
   unsupported: ReadonlyMap<string, string> = new Map()
   private fetched: readonly string[] = []
+  /** The configured values of the settings that `override` has changed. */
+  private readonly overridden = new Map<string, unknown>()
   private readonly entries: Map<string, string>
   private readonly facts: MachineFacts
   private readonly listeners: ((keys: readonly string[]) => void)[] = []
@@ -156,10 +158,18 @@ export class BrokerConfig {
     Object.assign(this.values, { brokerRole, brokerId })
   }
 
+  /** Replaces settings for this run, because of the role of the broker's site. Listeners are not called. */
+  override(changes: Partial<BrokerConfigValues>): void {
+    for (const key of Object.keys(changes) as (keyof BrokerConfigValues)[])
+      this.overridden.set(key, this.values[key])
+    Object.assign(this.values, changes)
+  }
+
   /** Takes over values that the broker has found out itself, not an operator's changes. Listeners are not called. */
   setDerived(entries: ReadonlyMap<string, string>): void {
     Object.assign(this.values, Object.fromEntries(entries))
     for (const [key, text] of entries) this.entries.set(key, text)
+    for (const key of entries.keys()) this.overridden.delete(key)
     this.changes++
   }
 
@@ -177,8 +187,16 @@ export class BrokerConfig {
 
   /** Returns the current values for a restart in place. Unset keys with an adaptive default stay unset. */
   forRestart(listenPort: number): BrokerConfig {
-    const values: Partial<BrokerConfigValues> = { ...this.values, listenPort }
-    for (const key of [...SIZE_KEYS, 'flushIntervalConsumeQueue'] as const) {
+    const values: Partial<BrokerConfigValues> = {
+      ...this.values,
+      ...Object.fromEntries(this.overridden),
+      listenPort,
+    }
+    for (const key of [
+      ...SIZE_KEYS,
+      'flushIntervalConsumeQueue',
+      'enableDLegerCommitLog',
+    ] as const) {
       if (!this.isSet(key)) delete values[key]
     }
     const config = BrokerConfig.of(values)

@@ -3,6 +3,7 @@ import { parseAllowedPeers } from '@apogee/ha'
 import { type ConfigProblem, parseAddress } from '@apogee/remoting'
 import { acknowledgedRanges } from './acknowledged-losses.ts'
 import type { BrokerConfigValues } from './config-table.ts'
+import { nameServers } from './name-server-addresses.ts'
 import { parseRaftPeers, raftConfigProblem } from './raft-group.ts'
 import { brokerRefusedKeys, keysToStartWithout } from './refused-keys.ts'
 
@@ -28,8 +29,27 @@ export function contradictions(values: BrokerConfigValues): ConfigProblem[] {
     clientPort(values),
     peerSecret(values),
     consent(values),
+    standbySite(values),
     lossRanges(values),
   ].filter((one) => one !== null)
+}
+
+function standbySite({ namesrvAddr, standbyOf }: BrokerConfigValues): ConfigProblem | null {
+  if (standbyOf === '') return null
+  const primary = nameServers(standbyOf)
+  if (
+    primary.length === 0 ||
+    standbyOf.includes('/') ||
+    primary.some((one) => parseAddress(one) === null)
+  )
+    return problem('standbyOf', standbyOf, 'must list host:port, separated by semicolons')
+  const shared = nameServers(namesrvAddr).find((one) => primary.includes(one))
+  if (shared === undefined) return null
+  return problem(
+    'standbyOf',
+    standbyOf,
+    `${shared} is also in namesrvAddr: each site needs its own NameServers`,
+  )
 }
 
 function consent({ startWithout }: BrokerConfigValues): ConfigProblem | null {

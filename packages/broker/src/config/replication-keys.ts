@@ -75,6 +75,12 @@ export const replicationKeys = {
     own: true,
     help: 'Previous haSharedSecret, still accepted so that the secret can be rotated one broker at a time.',
   },
+  standbyOf: {
+    type: 'string',
+    default: '',
+    own: true,
+    help: "The NameServers of another site, as host:port separated by semicolons. This broker becomes a standby of that site's master or Raft group with the same brokerName. After a switch, the store decides the role, and the setting can stay.",
+  },
   haMasterAddress: {
     type: 'string',
     form: 'address',

@@ -87,6 +87,9 @@ export const APOGEE_FILES: Readonly<Record<string, readonly Inspect[]>> = {
   'config/fileSizes.json': [
     () => note('file sizes: an Apache broker needs them in its broker.conf'),
   ],
+  'config/site.json': [
+    () => note("the site's role: an Apache broker has no standby, and is never fenced"),
+  ],
   'config/users.json': [() => note('users and rules: create them again on an Apache broker')],
   'consumequeue/rmq_sys_group_fence': [
     () =>

@@ -176,7 +176,7 @@ export class BrokerOuterApi {
 
   /** While true, a slave registers more often, to hear of a master soon. */
   set searching(isSearching: boolean) {
-    if (isSearching === this.isSearching) return
+    if (isSearching === this.isSearching || this.deps.isStandby === true) return
     this.isSearching = isSearching
     if (this.timer === null || !isSearching) return
     this.timer.cancel()
@@ -290,6 +290,7 @@ export class BrokerOuterApi {
         if (!this.isSlave) topics.updateOrderTopics(names)
       },
       master: (masterAddr, haServerAddr) => {
+        if (this.deps.isStandby === true) return
         if (this.isSlave && this.master.answered(address, masterAddr, haServerAddr)) this.onMaster()
       },
       answered: (isAccepted) => this.answered(isAccepted),
@@ -326,6 +327,8 @@ export class BrokerOuterApi {
 }
 
 export interface OuterDeps {
+  /** A standby's master is at the other site, whatever its own NameServers report. */
+  isStandby?: boolean
   client: Pick<RemotingClient, 'connection' | 'resolve'>
   clock: Clock
   log: Logger

@@ -24,3 +24,13 @@ export function boundOffsets(
     offsets.queryOffsets(group, topic)
   }
 }
+
+/** Lowers all offsets to the ends of their queues once, on a broker that does not bound them. Throws a DiskError. */
+export function lowerOffsets(offsets: ConsumerOffsetManager, store: BoundingStore): void {
+  for (const { group, offsets: queues, topic } of offsets.all()) {
+    for (const [queueId, offset] of queues.entries()) {
+      const end = store.maxOffset(topic, queueId)
+      if (offset > end) offsets.commitOffset(group, topic, queueId, end)
+    }
+  }
+}

@@ -9,6 +9,7 @@ import type { TableFile } from '../persist/table-file.ts'
 import { haMasterOptions, haSlaveOptions, storeNoteOf } from './ha-options.ts'
 import { LogConflicts, type LogConflictsDeps } from './log-conflicts.ts'
 import type { RaftMember } from './raft/raft-member.ts'
+import { type StandbyLogDeps, standbyReplication } from './standby/standby-log.ts'
 
 /** Replication of the log, either between a master and its slaves or within a Raft group. */
 export type HaServices = ReplicationPair | RaftMember
@@ -23,7 +24,7 @@ export interface ReplicationPair {
   changed: () => void
 }
 
-export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'> {
+export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'>, StandbyLogDeps {
   env: Env
   trust: PeerTrust
   files: { readonly replicaState: TableFile }
@@ -58,18 +59,21 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
     return { master, slave: null, raft: null, conflicts, changed: () => {} }
   }
   const options = { ...haSlaveOptions(values), trust }
-  const slave = new HaSlave(options, {
-    ...common,
-    conflicts: conflicts.ofSlave,
-    onDiverged: deps.truncateAndRestart,
-    onVerified: (master) => {
-      if (master?.replicaSetId) identity.join(master.replicaSetId)
-      replicaState.compared('copied')
-      conflicts.agreed(values.brokerId)
-    },
-    // Replication logs its own state changes; nothing to log here.
-    onChange: () => services.changed(),
-  })
+  // Replication logs its own state changes; nothing to log here.
+  const onChange = (): void => services.changed()
+  const slave = deps.siteFile.isStandby
+    ? standbyReplication(options, { ...common, onChange }, conflicts, deps)
+    : new HaSlave(options, {
+        ...common,
+        conflicts: conflicts.ofSlave,
+        onDiverged: deps.truncateAndRestart,
+        onVerified: (master) => {
+          if (master?.replicaSetId) identity.join(master.replicaSetId)
+          replicaState.compared('copied')
+          conflicts.agreed(values.brokerId)
+        },
+        onChange,
+      })
   const services: ReplicationPair = {
     master: null,
     slave,

@@ -177,7 +177,7 @@ export class LogConflicts {
    * Makes a slave start over with the tables of its master. A slave that skips a part of the log must do so, because the
    * records of the deletions in that part have expired with it.
    */
-  private discardTables(): void {
+  discardTables(): void {
     const { groups, offsets, topics } = this.deps
     offsets.replaceAll([], null)
     for (const { groupName } of groups.all()) groups.delete(groupName)

@@ -1,6 +1,7 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import {
   type HaLogPart,
+  MessageSysFlag,
   RECORD_MAGIC,
   RECORD_MAGIC_V1,
   RECORD_MAGIC_V2,
@@ -29,12 +30,13 @@ export async function countPart(
   log: Log,
   from: number,
   known: HaLogPart | null,
+  windowsMax: number = WINDOWS_MAX,
 ): Promise<HaLogPart> {
   const end = Math.max(from, log.written)
   const part = { ...(known?.from === from ? known : uncountedPart(from, end)), end }
   part.countedTo = Math.max(part.countedTo, log.minOffset)
-  const window = Buffer.allocUnsafe(WINDOW_BYTES)
-  for (let i = 0; i < WINDOWS_MAX && part.countedTo < end; i++) {
+  const window = Buffer.allocUnsafe(Math.max(0, Math.min(WINDOW_BYTES, end - part.countedTo)))
+  for (let i = 0; i < windowsMax && part.countedTo < end; i++) {
     const start = part.countedTo
     const size = await readFully(
       log,
@@ -46,9 +48,11 @@ export async function countPart(
     while (at + RECORD_MIN_SIZE <= size && isRecord(window, at)) {
       const flags = readInt32(window, at + RECORD_SYS_FLAG)
       const storedMs = readInt64(window, at + storeTimestampOffset(flags))
+      at += readInt32(window, at)
+      // Raft's control records have this flag, and no consumer reads such a record.
+      if ((flags & MessageSysFlag.TRANSACTION_PREPARED) !== 0) continue
       part.lastMs = Number.isSafeInteger(storedMs) ? Math.max(0, storedMs) : 0
       if (part.messages++ === 0) part.firstMs = part.lastMs
-      at += readInt32(window, at)
     }
     // Without a record here, the rest of the file is blank or damaged.
     const fileEnd = start - (start % log.fileSize) + log.fileSize

@@ -31,12 +31,33 @@ export function forJoiningMember(
   { values }: BrokerConfig,
 ): Handler[] {
   const who = `broker ${values.brokerName} does not know the leader of its Raft group`
+  return withoutMessages(handlers, who, 'try again in a moment')
+}
+
+/** Returns the handlers of a standby. Offsets that it accepted would reach the primary, so it serves no consumer. */
+export function forStandby(handlers: readonly Handler[], { values }: BrokerConfig): Handler[] {
+  const who = `[BROKER_IS_STANDBY] broker ${values.brokerName} is a standby`
+  const advice = 'use the NameServers of the primary site'
+  const refusal = refuse(ResponseCode.SERVICE_NOT_AVAILABLE, `${who}: ${advice}`)
+  return withoutMessages(handlers, who, advice).map((one) => {
+    if (one.code !== RequestCode.UPDATE_CONSUMER_OFFSET) return one
+    return handler({ ...factsOf(one), header: {}, handle: () => refusal })
+  })
+}
+
+/** Returns the handlers of a master whose writes are stopped for a switch of sites. */
+export function forSwitching(handlers: readonly Handler[], { values }: BrokerConfig): Handler[] {
+  const who = `[STANDBY_SWITCH_PENDING] broker ${values.brokerName} is handing over to the other site`
+  return handlers.map((one) => refusing(one, who))
+}
+
+function withoutMessages(handlers: readonly Handler[], who: string, advice: string): Handler[] {
   return handlers.map((one) => {
     const { code, lane } = one
     // The consumer offsets are as old as the file they were read from. A consumer that gets one could go back.
     const isOffsetQuery = code === RequestCode.QUERY_CONSUMER_OFFSET
     if (lane !== 'send' && lane !== 'pull' && !isOffsetQuery) return refusing(one, who)
-    const refusal = refuse(ResponseCode.SERVICE_NOT_AVAILABLE, `${who}: try again in a moment`)
+    const refusal = refuse(ResponseCode.SERVICE_NOT_AVAILABLE, `${who}: ${advice}`)
     return handler({ ...factsOf(one), header: {}, handle: () => refusal })
   })
 }

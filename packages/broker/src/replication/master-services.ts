@@ -34,6 +34,8 @@ export class MasterServices {
   private readonly clock: Clock
   private pausedSinceMs = 0
   private pausedUntilMs = 0
+  private isMaster = false
+  private isSuspended = false
 
   constructor(services: readonly MasterService[], clock: Clock) {
     this.services = services
@@ -46,7 +48,17 @@ export class MasterServices {
     return Math.max(...this.gates.map(({ copiedMs }) => copiedMs))
   }
 
+  /** While suspended, the services do not run even on a master. */
+  suspend(isSuspended: boolean): void {
+    this.isSuspended = isSuspended
+    if (!this.isMaster) return
+    if (isSuspended) this.halt()
+    else this.start()
+  }
+
   start(): void {
+    this.isMaster = true
+    if (this.isSuspended) return
     this.pauseUntil(0)
     for (const service of this.services) service.start()
   }
@@ -76,6 +88,11 @@ export class MasterServices {
 
   /** Called when another broker is the master from now on. */
   stepDown(): void {
+    this.isMaster = false
+    this.halt()
+  }
+
+  private halt(): void {
     for (const service of this.services) {
       if (service.stepDown) service.stepDown()
       else void service.stop()
@@ -84,6 +101,7 @@ export class MasterServices {
 
   /** Called when the broker begins to stop, before it closes its ports. */
   drain(): void {
+    this.isMaster = false
     for (const service of this.services) service.drain?.()
   }
 

@@ -16,9 +16,9 @@ export interface LogTruncation {
   readonly isReseed?: boolean
   /**
    * How the part is kept in diverged/. Without this member, it stays until newer parts exceed the limits below. `nothing`
-   * is for a reseed, and for `restartOf`.
+   * is for a reseed, and for `restartOf`. `control` is like the default, for a part that is known to have no messages.
    */
-  readonly keeps?: 'nothing' | 'for-good'
+  readonly keeps?: 'nothing' | 'control' | 'for-good'
   /** For the reseed of an empty log: the size of its files from now on. */
   readonly fileSize?: number
 }
@@ -53,6 +53,7 @@ export function divergedTailPath(
 export function logTruncation(log: Logger, truncation: LogTruncation, keep: string): void {
   const { at, end, keeps } = truncation
   const fields = { at, end, bytes: end - at }
+  if (keeps === 'control') return
   if (keeps === 'nothing') {
     if (!truncation.isReseed || truncation.fileSize !== undefined) return
     log.warn(

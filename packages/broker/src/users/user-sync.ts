@@ -10,7 +10,7 @@ import type { ApogeeError, Logger } from '@apogee/base'
 import { type Clock, type Random, sleep, type Timer, within } from '@apogee/env'
 import type { PeerReport, UnsyncedPeer } from '@apogee/protocol'
 import { type Connection, type RemotingClient, RemotingError } from '@apogee/remoting'
-import type { SyncPeer, SyncPeers } from './sync-peers.ts'
+import { SyncPeer, type SyncPeers } from './sync-peers.ts'
 
 /** How often exchanges that are due begin. A NameServer that was not reached is tried this often. */
 const TICK_MS = 1000
@@ -52,6 +52,7 @@ export class UserSync implements SyncState {
   private readonly deps: UserSyncDeps
   private readonly watched = new WeakSet<Connection>()
   private timer: Timer | null = null
+  private otherSite: SyncPeer | null = null
   private ticks = 0
   private isStopped = false
 
@@ -97,6 +98,13 @@ export class UserSync implements SyncState {
       if (!peer.isUnsupported) peer.dueMs = 0
       if (this.deps.users.control.awaitsUsers && peer.inFlight === 0) void this.exchange(peer)
     }
+  }
+
+  /** Exchanges users with a broker of another site, for which no change waits. Resolves to whether that succeeded. */
+  async exchangeWith(address: string): Promise<boolean> {
+    if (this.otherSite?.address !== address) this.otherSite = new SyncPeer(address, false)
+    const peer = this.otherSite
+    return (await this.exchange(peer)) !== null || peer.isUnsupported
   }
 
   /** Sends a user to all servers. Resolves when each server that can be reached has the user on its disk. */

@@ -17,6 +17,7 @@ import {
   HA_MAGIC_SIZE,
   HA_MASTER_MAGIC,
   HA_SLAVE_MAGIC,
+  HA_STANDBY_MAGIC,
   HA_VERSION,
   HA_WITH_RECEIPTS,
   HaFrameReader,
@@ -68,7 +69,7 @@ export class ApogeeSession extends SlaveSession {
   }
 
   open(): void {
-    this.write(HA_SLAVE_MAGIC)
+    this.write(this.host.options.isStandby === true ? HA_STANDBY_MAGIC : HA_SLAVE_MAGIC)
   }
 
   /** Sends HELLO: who this slave is, and which part of the log it holds. */

@@ -29,6 +29,11 @@ interface HaMasterDeps extends HaDeps {
 export class HaMaster {
   /** Number of slaves that were refused for the size of their files. */
   fileSizeRefusals = 0
+  /** Takes the connections of standbys. An invited host may connect as a standby without being in `allowedPeers`. */
+  standbys: {
+    isInvited(host: string): boolean
+    serve(socket: Socket, opening?: Buffer): void
+  } | null = null
   private readonly options: HaMasterOptions
   private readonly deps: HaMasterDeps
   private readonly core: MasterCore
@@ -66,6 +71,7 @@ export class HaMaster {
       storeNote: deps.storeNote,
       conflicts: deps.conflicts,
       refused: (peer, refusal) => this.refused(peer, refusal),
+      divert: (socket, opening) => this.divert(socket, opening),
       follows: (peer) => this.follows(peer),
       superseded: (older) => this.superseded(older),
       changed: () => this.changed(),
@@ -91,9 +97,10 @@ export class HaMaster {
     })
   }
 
-  /** Serves one existing connection instead of a port. `closed` is called when it has closed, but not after `stop`. */
-  serve(socket: Socket, closed: (error: Error | null) => void): void {
-    this.endProgress = this.deps.replication.onProgress(() => this.progressed())
+  /** Serves an existing connection instead of a port. `closed` is called when it has closed, but not after `stop`. */
+  serve(socket: Socket, closed?: (error: Error | null) => void): void {
+    if (this.sockets.size >= this.options.connectionsMax) return discardSocket(socket)
+    this.endProgress ??= this.deps.replication.onProgress(() => this.progressed())
     this.open(socket, formatAddress(socket), closed)
   }
 
@@ -137,6 +144,7 @@ export class HaMaster {
   private accept(socket: Socket): void {
     const address = formatAddress(socket)
     if (!this.allowed.admits(socket)) {
+      if (this.standbys?.isInvited(socket.remoteAddress)) return this.standbys.serve(socket)
       this.limited.warn(
         'ha_peer_not_allowed',
         { code: 'HA_PEER_NOT_ALLOWED', address },
@@ -177,6 +185,12 @@ export class HaMaster {
       },
     }
     this.arm()
+  }
+
+  private divert(socket: Socket, opening: Buffer): void {
+    this.sockets.delete(socket)
+    if (this.standbys === null) discardSocket(socket)
+    else this.standbys.serve(socket, opening)
   }
 
   private refused(peer: Peer, { code, message }: HaRefusal): void {

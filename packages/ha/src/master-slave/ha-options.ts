@@ -43,6 +43,8 @@ export interface HaCommonOptions extends TrustOptions {
    * True when a master copies the lost end of its log from a slave: the copying side then has brokerId 0. Default false.
    */
   isReversed?: boolean
+  /** True on both sides of a standby's connection. Default false. */
+  isStandby?: boolean
   identity: HaIdentity
   /** haSendHeartbeatInterval, ms. */
   heartbeatMs: number

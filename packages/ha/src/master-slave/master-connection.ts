@@ -16,6 +16,7 @@ import {
   HA_MAGIC_SIZE,
   HA_MASTER_MAGIC,
   HA_SLAVE_MAGIC,
+  HA_STANDBY_MAGIC,
   HA_VERSION,
   HA_WITH_NOTES,
   HA_WITH_RECEIPTS,
@@ -63,6 +64,8 @@ export interface MasterConnectionHost {
   readonly conflicts: MasterConflicts | undefined
   /** The connection is being closed for this reason: logs it. */
   refused(peer: Peer, refusal: HaRefusal): void
+  /** Passes on a connection whose first bytes show that it is not meant for this HaMaster. */
+  divert(socket: Socket, opening: Buffer): void
   /** The peer begins to follow. */
   follows(peer: Peer): void
   /** A newer connection of the same slave has proven its identity: closes `older`. */
@@ -176,7 +179,13 @@ export class MasterConnection {
     bytes.copy(this.opening, this.openingSize, 0, take)
     this.openingSize += take
     if (this.openingSize < HA_MAGIC_SIZE) return bytes.subarray(take)
-    if (this.opening.equals(HA_SLAVE_MAGIC)) {
+    const isStandby = this.opening.equals(HA_STANDBY_MAGIC)
+    if (isStandby !== (this.host.options.isStandby === true)) {
+      this.forgetPeer()
+      this.host.divert(this.socket, Buffer.concat([this.opening, bytes.subarray(take)]))
+      return bytes.subarray(bytes.length)
+    }
+    if (isStandby || this.opening.equals(HA_SLAVE_MAGIC)) {
       this.host.core.magicRead(this.peer)
       this.reader = new HaFrameReader('slave')
       this.write(HA_MASTER_MAGIC)

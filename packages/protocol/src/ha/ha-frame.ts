@@ -47,6 +47,8 @@ import { readInt64, writeInt32, writeInt64 } from '@apogee/base'
 export const HA_MAGIC_SIZE = 8
 /** The first eight bytes that a slave sends: "APOGEEHA" with the high bit of the first letter set. */
 export const HA_SLAVE_MAGIC: Buffer = Buffer.from('\xc1POGEEHA', 'latin1')
+/** A standby sends this instead. The rest of the protocol is the same. */
+export const HA_STANDBY_MAGIC: Buffer = Buffer.from('\xc1POGEESB', 'latin1')
 /**
  * The first eight bytes that a master sends. An Apache master answers with the slave's own eight bytes instead, as the
  * offset of its heartbeats.

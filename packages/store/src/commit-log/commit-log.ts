@@ -46,6 +46,8 @@ const PAUSE_MS = 400
  */
 export class CommitLog extends LogPipeline {
   readonly draft: RecordDraft = new RecordDraft()
+  /** While set, `append` refuses like that of a slave. */
+  isSealed = false
   private tickMs = 0
   /** The end of the last pause of this process. The time before it does not count as waiting for the disk. */
   private resumedMs = 0
@@ -172,7 +174,7 @@ export class CommitLog extends LogPipeline {
 
   private admit(size: number, room: AppendRoom): AppendStatus {
     const draft = this.draft
-    if (this.ended || this.options.isReplica()) return APPEND_UNAVAILABLE
+    if (this.ended || this.isSealed || this.options.isReplica()) return APPEND_UNAVAILABLE
     if (room === ROOM_MESSAGES ? this.full : !this.hasReserve(size, room)) return APPEND_DISK_FULL
     const { bodySizeMax } = this.options
     const isLarge =

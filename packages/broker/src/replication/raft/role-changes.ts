@@ -27,6 +27,7 @@ interface RoleServices extends Omit<TopicRecoveryDeps, 'clock' | 'log'> {
   outer: BrokerOuterApi
   claim: { readonly hasMessages: boolean }
   masterServices: MasterServices
+  site: { readonly writes: { readonly isStopped: boolean; onChange: () => void } }
   stats: { restartRates(): void }
   fenceLog: { catchUpWithLog(isOver: () => boolean): Promise<void> }
 }
@@ -61,6 +62,7 @@ export class RoleChanges {
   constructor(deps: RoleChangesDeps) {
     this.deps = deps
     deps.forwarder.onDrained = () => this.reconcileRole()
+    deps.services.site.writes.onChange = () => deps.clock.soon(() => this.reconcileRole())
     deps.services.outer.onAnswer(() => this.reconcileRole())
     deps.member.beforeTransfer = () => deps.services.masterServices.finishWork()
     this.serve()
@@ -94,6 +96,7 @@ export class RoleChanges {
 
   private get mayServe(): boolean {
     const { forwarder, member, services } = this.deps
+    if (services.site.writes.isStopped) return false
     // An empty group whose name belongs to other brokers must stay empty: with messages, it could claim that name.
     if (services.outer.holders.length > 0 && !services.claim.hasMessages) return false
     // A founder accepts no message before its snapshot is committed, because no other member could take over.

@@ -75,6 +75,10 @@ export class SlaveService {
     return this.link.problem
   }
 
+  get tables(): Pick<SlaveSynchronize, 'completeAsOfMs' | 'failure' | 'hasFetched' | 'hurry'> {
+    return this.synchronize
+  }
+
   /** Reacts to a change in the state of replication. */
   replicationChanged(): void {
     if (this.isStopped) return

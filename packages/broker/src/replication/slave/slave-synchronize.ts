@@ -65,7 +65,12 @@ export class SlaveSynchronize {
   private merging: Steps | null = null
   private isRunning = false
   private isStopped = false
-  private failure = ''
+  /** Why the last round has failed; empty if it has not. */
+  failure = ''
+  /** Whether a round has fetched every table. Progress may still wait for the log. */
+  hasFetched = false
+  /** The tables have everything that the master had at this monotonic time. */
+  completeAsOfMs: number = Number.NEGATIVE_INFINITY
 
   constructor(config: BrokerConfig, deps: SlaveSynchronizeDeps) {
     this.config = config
@@ -84,6 +89,11 @@ export class SlaveSynchronize {
     if (master === null) return
     this.sync = this.begin(master)
     this.runIn(0)
+  }
+
+  /** Skips the pause before the next round. */
+  hurry(): void {
+    if (this.failure === '') this.runIn(0)
   }
 
   stop(): void {
@@ -164,6 +174,7 @@ export class SlaveSynchronize {
    */
   private async round(sync: Sync): Promise<boolean> {
     const { copy, session, tables } = sync
+    const startedMs = this.deps.clock.monotonicMs()
     let failure = ''
     // The rest of the progress would bring back offsets that this round deletes.
     if (this.merging !== null) await inSlices(this.deps.clock, this.merging)
@@ -193,6 +204,8 @@ export class SlaveSynchronize {
     }
     this.report(session, failure)
     const isApplied = [sync.delays, sync.timers, sync.progress].every((one) => !one.isWaiting)
+    this.hasFetched ||= failure === ''
+    if (failure === '' && isApplied) this.completeAsOfMs = startedMs
     if (this.deps.repairs.isDue && failure === '' && isApplied) await this.deps.repairs.end(true)
     return true
   }

@@ -1,0 +1,214 @@
+import { sleep, within } from '@apogee/env'
+import { hostAndPort } from '@apogee/remoting'
+import type { ReplicationPair } from '../ha-services.ts'
+import { restartOf } from '../truncate-diverged-log.ts'
+import type { SiteDeps, SiteProblem } from './site-deps.ts'
+import { changeFor, type SiteNote } from './site-note.ts'
+import type { SitePeers } from './site-peers.ts'
+import type { SiteState } from './site-state.ts'
+import { failed, type Standby } from './standby.ts'
+import { StandbyLog, type StandbyLogDeps } from './standby-log.ts'
+import { markIn, type WriteStop } from './write-stop.ts'
+
+/** Time for the other brokers to hear of a promotion, before this one restarts. */
+const ANNOUNCE_MS = 200
+/** Time for a response to leave, before the broker closes its connections. */
+const RESPONSE_MS = 20
+const WRITE_MS = 5000
+const POLL_MS = 2
+
+export type RoleSwitchDeps = SiteDeps & Pick<StandbyLogDeps, 'schedule' | 'timers'>
+
+interface Parts {
+  readonly peers: SitePeers
+  readonly standby: Standby | null
+  readonly writes: WriteStop
+}
+
+export const SWITCH_PENDING: SiteProblem = {
+  code: 'STANDBY_SWITCH_PENDING',
+  message:
+    'writes are stopped for a switch, until the standby reports its outcome. If the standby site is lost, run `apogee standby switch --accept-loss` with the NameServers of this site',
+}
+
+/** Changes this broker's role: it saves the new one, and restarts in place. */
+export class RoleSwitch {
+  /** Stays set until the restart once the role may have been saved, because the primary resumes without it. */
+  isSwitching = false
+  private readonly deps: RoleSwitchDeps
+  private readonly parts: Parts
+  private lastEpoch = 0
+  private isEnding = false
+  private isStopped = false
+
+  constructor(deps: RoleSwitchDeps, parts: Parts) {
+    this.deps = deps
+    this.parts = parts
+  }
+
+  /** Why this broker cannot be promoted, or null. */
+  get obstacle(): string | null {
+    const { configured, isStandby, state } = this.deps.siteFile
+    if (!isStandby) return 'this broker is not a standby'
+    if (configured === 'slave') return 'this standby is configured as a slave: promote its master'
+    return state.isSeeded ? null : "this standby does not have the primary's topics and offsets yet"
+  }
+
+  stop(): void {
+    this.isStopped = this.isEnding = true
+  }
+
+  /** Serves SWITCH_SITE. Rejects with a DiskError. */
+  async promote(acceptsLoss: boolean): Promise<SiteProblem | null> {
+    const { standby } = this.parts
+    const { obstacle } = this
+    if (this.isSwitching || this.isEnding) return failed('the broker is changing its role')
+    if (standby === null) return await this.overrule(acceptsLoss)
+    if (obstacle !== null) return { code: 'STANDBY_NOT_PROMOTABLE', message: obstacle }
+    const epoch = this.nextEpoch()
+    this.isSwitching = true
+    const problem = acceptsLoss ? null : await standby.drain(epoch)
+    if (problem !== null || this.isEnding) {
+      this.isSwitching = false
+      return problem ?? failed('the broker is restarting')
+    }
+    await this.restartAfter(() => this.found(epoch, acceptsLoss))
+    return null
+  }
+
+  /** Follows a switch that another broker knows. Rejects with a DiskError. */
+  async learn(note: SiteNote, isSameSite: boolean): Promise<void> {
+    const { identity, siteFile, store } = this.deps
+    const change = changeFor(siteFile.state, note, isSameSite)
+    if (change === null || this.isEnding) return
+    // Another cluster can have the same names, and may have got a known address.
+    const isForeign = note.replicaSetId !== identity.replicaSetId && store.hasQueuedMessages
+    if (isForeign && change.epoch !== undefined) return
+    const save = (): Promise<void> => this.save((state) => changeFor(state, note, isSameSite) ?? {})
+    if ((change.role ?? siteFile.state.role) === siteFile.state.role) {
+      await save()
+      if (this.parts.standby === null) this.parts.writes.apply()
+    } else if (change.role === 'standby') await this.demote(note, save)
+    else await this.join(note, save)
+  }
+
+  private async demote({ address, epoch }: SiteNote, save: () => Promise<void>): Promise<void> {
+    const { config, log, siteFile } = this.deps
+    this.parts.writes.fence()
+    if (siteFile.state.group !== '') await this.save(() => ({ group: config.values.dLegerPeers }))
+    // After a failure, the broker stays fenced, and the next contact retries.
+    await save()
+    if (this.isEnding) return
+    log.warn(
+      { event: 'site_fenced', by: address, switchedAtMs: epoch },
+      'The other site is the primary now; this broker rejects writes, and restarts in place as its standby',
+    )
+    await this.restartAfter(() => Promise.resolve())
+  }
+
+  /** Becomes a replica of the promoted broker. Its log must not extend beyond the promoted one. */
+  private async join({ forkAt }: SiteNote, save: () => Promise<void>): Promise<void> {
+    const { ha, restart, store } = this.deps
+    const at = Math.min(this.parts.standby!.commonEnd, forkAt)
+    this.stopFollowing()
+    if (store.replication.appended <= at) return await this.restartAfter(save)
+    this.isEnding = true
+    const { conflicts } = ha as ReplicationPair
+    // The broker hears of the switch again after this restart.
+    await new StandbyLog(conflicts, { ...this.deps, truncateAndRestart: restart }).truncate(at)
+  }
+
+  private async found(epoch: number, acceptsLoss: boolean): Promise<void> {
+    const { env, flush, log, store } = this.deps
+    const { peers, standby } = this.parts
+    const forkAt = standby!.commonEnd
+    this.stopFollowing()
+    // A power failure must not leave a primary without the messages that it was promoted with.
+    const isDurable = await this.syncLog()
+    const [error] = await flush()
+    if (error !== undefined || !isDurable)
+      throw error ?? new Error('the commit log could not be synced')
+    await this.save((state) => ({
+      role: 'primary',
+      promotion: 'founder',
+      epoch,
+      previousEpoch: state.epoch,
+      forkAt,
+      ownFrom: -1,
+      group: state.group || this.newGroup(state),
+    }))
+    log.warn(
+      {
+        event: 'site_promoted',
+        acceptsLoss,
+        logEnd: forkAt,
+        lastMessageMs: store.lastStoreTimestamp,
+      },
+      'This standby was promoted, and restarts in place as the master',
+    )
+    const told = Promise.all([...peers.local, ...peers.remote].map((peer) => peers.exchange(peer)))
+    await within(env.clock, ANNOUNCE_MS, told, [])
+  }
+
+  private async syncLog(): Promise<boolean> {
+    const { env, store } = this.deps
+    const limitMs = env.clock.monotonicMs() + WRITE_MS
+    while (store.commitLog.confirmed < store.commitLog.appended) {
+      if (env.clock.monotonicMs() > limitMs) return false
+      await sleep(env.clock, POLL_MS)
+    }
+    return await new Promise<boolean>((done) => store.whenDurable(done))
+  }
+
+  /** The lone standby of a Raft group becomes a group of one member, which can grow without a restart. */
+  private newGroup({ followsRaft }: SiteState): string {
+    const { config, siteFile } = this.deps
+    const { brokerIP2, haListenPort, standbyOf } = config.values
+    const isAlone = siteFile.configured === 'master' && this.parts.peers.local.length === 0
+    if (!followsRaft || !isAlone || standbyOf === '' || haListenPort === 0) return ''
+    return `n0-${hostAndPort(brokerIP2, haListenPort)}`
+  }
+
+  /** Resumes a primary whose standby has disappeared during a switch. If that was promoted, the later epoch fences it. */
+  private async overrule(acceptsLoss: boolean): Promise<SiteProblem | null> {
+    const { writes } = this.parts
+    const { role, store } = this.deps
+    const { pending } = writes
+    if (pending === null) return null
+    if (!acceptsLoss || !role.isMaster) return SWITCH_PENDING
+    const change = { epoch: this.nextEpoch(), previousEpoch: 0, forkAt: store.commitLog.confirmed }
+    await this.save(() => change)
+    writes.apply()
+    return null
+  }
+
+  private nextEpoch(): number {
+    const { env, siteFile, topics } = this.deps
+    const known = Math.max(siteFile.state.epoch, markIn(topics)?.epoch ?? 0, this.lastEpoch)
+    this.lastEpoch = Math.max(known + 1, Math.round(env.clock.wallMs()))
+    return this.lastEpoch
+  }
+
+  private stopFollowing(): void {
+    const { ha, slave } = this.deps
+    slave!.stop()
+    if (ha.raft === null) ha.slave!.stop()
+  }
+
+  private save(edit: (state: SiteState) => Partial<SiteState>): Promise<void> {
+    const { siteFile, store } = this.deps
+    if (this.isStopped) return Promise.reject(new Error('the broker is stopping'))
+    return siteFile.change(store.configChecksums, edit)
+  }
+
+  /** Restarts even after a failure, with the role that is on disk. */
+  private async restartAfter(work: () => Promise<void>): Promise<void> {
+    const { env, restart, store } = this.deps
+    this.isEnding = true
+    try {
+      await work()
+    } finally {
+      void sleep(env.clock, RESPONSE_MS).then(() => restart(restartOf(store.replication)))
+    }
+  }
+}

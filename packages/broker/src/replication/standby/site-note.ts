@@ -1,0 +1,90 @@
+// The body of EXCHANGE_SITE and of its response, and the rules by which a broker changes its role. Without I/O.
+import type { StandbyLag } from '@apogee/protocol'
+import { hasFieldsOf, type SiteState, type Switch, withSites } from './site-state.ts'
+
+const NOTE_BYTES_MAX = 16 << 10
+
+export interface SiteNote extends Switch, Pick<SiteState, 'otherSites' | 'role'> {
+  readonly address: string
+  /** The NameServers of the sender's site. */
+  readonly site: string
+  readonly storeId: string
+  /** Empty until the store has joined one. */
+  readonly replicaSetId: string
+  readonly logEnd: number
+  readonly fileSize: number
+  readonly isRaft: boolean
+  readonly isFollowing: boolean
+  /** Whether this standby is performing a switch. */
+  readonly isSwitching: boolean
+  /** The replication port of the primary's master; empty on every other broker. */
+  readonly source: string
+  /** Rises with every election and promotion. */
+  readonly stateVersion: number
+  /** In a master's response to a standby. */
+  readonly lag?: StandbyLag | undefined
+}
+
+const MODEL: SiteNote = {
+  epoch: 0,
+  previousEpoch: 0,
+  forkAt: 0,
+  role: 'primary',
+  otherSites: [],
+  address: '',
+  site: '',
+  storeId: '',
+  replicaSetId: '',
+  logEnd: 0,
+  fileSize: 0,
+  isRaft: false,
+  isFollowing: false,
+  isSwitching: false,
+  source: '',
+  stateVersion: 0,
+}
+
+export function encodeNote(note: SiteNote): Buffer {
+  return Buffer.from(JSON.stringify(note))
+}
+
+/** Returns null for a malformed body. */
+export function decodeNote(body: Buffer): SiteNote | null {
+  if (body.length > NOTE_BYTES_MAX) return null
+  try {
+    const note: unknown = JSON.parse(body.toString())
+    return hasFieldsOf(MODEL, note) ? note : null
+  } catch {
+    // The caller reports it.
+    return null
+  }
+}
+
+/**
+ * Returns how a note changes this broker's state, or null. The higher epoch decides. Nothing from another site ever makes
+ * a broker a primary: only a switch does, or a broker of its own site that knows of one.
+ */
+export function changeFor(
+  own: SiteState,
+  note: SiteNote,
+  isSameSite: boolean,
+): Partial<SiteState> | null {
+  if (!isSameSite && note.role === 'standby') {
+    const isNew = own.role === 'primary' && note.site !== '' && !own.otherSites.includes(note.site)
+    return isNew ? { otherSites: withSites(own.otherSites, note.site) } : null
+  }
+  if (note.epoch <= own.epoch) return null
+  const { epoch, forkAt, previousEpoch } = note
+  const role = isSameSite ? note.role : 'standby'
+  const sites = isSameSite ? note.otherSites : [note.site]
+  // The operator's address for a site is more likely to be reachable than the one that the site uses itself.
+  const otherSites = withSites(
+    own.otherSites,
+    own.standbyOf,
+    ...(own.role === 'standby' ? [] : sites),
+  )
+  const change = { epoch, forkAt, previousEpoch, role, otherSites }
+  if (role === own.role) return change
+  if (role === 'primary') return { ...change, promotion: 'replica', ownFrom: -1 }
+  return { ...change, isSeeded: true, ownFrom: previousEpoch === own.epoch ? forkAt : 0 }
+}
