@@ -31,7 +31,10 @@ export function addCounts(total: Record<string, number>, counts: Outcome['counts
 }
 
 /** Advances the simulated clock until `steps` settles. Returns the violation, or null. */
-export async function breachOf(cluster: Cluster, steps: Promise<void>): Promise<string | null> {
+export async function breachOf(
+  cluster: Pick<Cluster, 'until'>,
+  steps: Promise<void>,
+): Promise<string | null> {
   let breach: string | null = null
   let isOver = false
   const failed = (error: unknown): void => {
