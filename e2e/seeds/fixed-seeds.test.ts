@@ -16,6 +16,7 @@ import { FAULT_KINDS, LOSSES, OPERATION_KINDS } from '../../sim/plan.ts'
 import { Pool } from '../../sim/pool.ts'
 import { REGRESSION_SEEDS } from '../../sim/regression-seeds.ts'
 import { type Result, SIMULATOR_NAMES, type SimulatorName } from '../../sim/simulators.ts'
+import { TRIGGERS } from '../../sim/standby/plan.ts'
 
 const MAIN = fileURLToPath(new URL('../../sim/main.ts', import.meta.url))
 const IS_LONG = byForm({ quick: false, long: true })
@@ -75,6 +76,13 @@ const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
     count: runCount({ quick: 5, long: 60 }),
     check(total) {
       for (const kind of IS_LONG ? ACTION_KINDS : ['hide']) ok(total[kind]! > 0, kind)
+    },
+  },
+  standby: {
+    count: runCount({ quick: 5, long: 48 }),
+    check(total) {
+      const steps = IS_LONG ? TRIGGERS.map((trigger) => `at ${trigger}`) : []
+      for (const event of ['planned', 'saved tail', ...steps]) ok(total[event]! > 0, event)
     },
   },
   aged: {

@@ -8,7 +8,7 @@ import type { SitePeers } from './site-peers.ts'
 import type { SiteState } from './site-state.ts'
 import { failed, type Standby } from './standby.ts'
 import { StandbyLog, type StandbyLogDeps } from './standby-log.ts'
-import { markIn, type WriteStop } from './write-stop.ts'
+import { markIn, setMark, type WriteStop } from './write-stop.ts'
 
 /** Time for the other brokers to hear of a promotion, before this one restarts. */
 const ANNOUNCE_MS = 200
@@ -56,6 +56,15 @@ export class RoleSwitch {
 
   stop(): void {
     this.isStopped = this.isEnding = true
+  }
+
+  /** A witness still remembers the log from before this site was a standby. Call regularly until the founder leads. */
+  overruleWitness(): void {
+    const { ha, siteFile, store } = this.deps
+    const { epoch, forkAt } = siteFile.state
+    const isUnchanged = epoch > 0 && store.replication.appended === forkAt
+    if (isUnchanged && ha.raft?.node.tables.current.source === 'master')
+      ha.raft.node.admission.witnesses.acceptLoss()
   }
 
   /** Serves SWITCH_SITE. Rejects with a DiskError. */
@@ -119,10 +128,11 @@ export class RoleSwitch {
   }
 
   private async found(epoch: number, acceptsLoss: boolean): Promise<void> {
-    const { env, flush, log, store } = this.deps
+    const { env, flush, log, store, topics } = this.deps
     const { peers, standby } = this.parts
     const forkAt = standby!.commonEnd
     this.stopFollowing()
+    setMark(topics, null)
     // A power failure must not leave a primary without the messages that it was promoted with.
     const isDurable = await this.syncLog()
     const [error] = await flush()

@@ -75,6 +75,7 @@ export class Site {
 
   started(): void {
     this.startup.resolve()
+    this.roles.overruleWitness()
   }
 
   stop(): void {
@@ -206,7 +207,8 @@ export class Site {
     const { siteFile, topics } = this.deps
     this.timer = null
     this.source.review()
-    // A restored backup has no epoch, so an outdated mark would stop its writes.
+    this.roles.overruleWitness()
+    // A new member or a restored backup has no epoch, so an overruled mark would stop its writes.
     if (this.source.isMaster && !this.writes.isStopped && markIn(topics) !== null)
       setMark(topics, null)
     if (this.status() === null) return
