@@ -94,8 +94,10 @@ export class PeerClient {
     const connection = this.deps.client.connection(address)
     const peer = this.known.get(connection) ?? (await this.identify(connection, timeoutMs))
     const difference = differenceOf(addressee, peer)
-    if (difference !== null) throw this.wrongPeer(connection, difference)
-    return { connection, peer }
+    if (difference === null) return { connection, peer }
+    // The brokerId of a Raft member changes with an election.
+    if (peer.claim.isElected === true) this.known.delete(connection)
+    throw this.wrongPeer(connection, difference)
   }
 
   /**
