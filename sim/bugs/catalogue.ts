@@ -8,6 +8,7 @@ import { GROUP_BUGS } from './group-bugs.ts'
 import { LIMIT_BUGS } from './limit-bugs.ts'
 import { OPERATION_BUGS } from './operation-bugs.ts'
 import type { Detector, PlantedBug } from './planted-bug.ts'
+import { STANDBY_BUGS } from './standby-bugs.ts'
 import { WITNESS_BUGS } from './witness-bugs.ts'
 
 const CORE = 'packages/raft/src/core'
@@ -438,6 +439,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...LIMIT_BUGS,
   ...OPERATION_BUGS,
   ...WITNESS_BUGS,
+  ...STANDBY_BUGS,
   ...GROUP_BUGS,
   ...FAILOVER_BUGS,
   ...DEDUP_BUGS,

@@ -21,7 +21,9 @@ export async function runPlan(plan: Plan, onLine?: (line: string) => void): Prom
 export function savedText({ host: { disk } }: BrokerProcess): string {
   const paths = disk.list('/store/diverged').filter((name) => name.endsWith('-kept.log'))
   return paths
-    .map((name) => readWhole(disk, `/store/diverged/${name}`)!.toString('latin1'))
+    .map((name) =>
+      readWhole(disk, `/store/diverged/${name}`, { readOnly: true })!.toString('latin1'),
+    )
     .join('')
 }
 

@@ -142,6 +142,38 @@ for (const shape of ['master', 'raft'] as const) {
     SMALL_FILES,
   )
 
+  scenario(
+    'a topic that was recreated while the standby was down has only its new messages',
+    shape,
+    async (scene) => {
+      const master = await scene.ready()
+      const { address } = master.node
+      const queue = { consumerGroup: 'g', topic: 'orders', queueId: '0' }
+      await scene.ask(address, pullRequest({}))
+      await scene.call(address, RequestCode.UPDATE_CONSUMER_OFFSET, { ...queue, commitOffset: '1' })
+      await scene.waitUntil(
+        'it has the offset',
+        () => servicesOf(scene.standby).offsets.queryOffset('g', 'orders', 0) === 1,
+      )
+      scene.standby.stop(1000)
+      scene.cut()
+      await scene.call(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic: 'orders' })
+      await scene.ask(address, topicRequest('orders', 1))
+      for (const body of ['second', 'third']) await scene.send(master, body)
+      master.stop(1000)
+      await scene.sleep(5000)
+      scene.world.network.heal()
+      for (const site of [scene.b, scene.a]) {
+        await scene.waitUntil('it follows', () => site.isFollowing)
+        await scene.switchTo(site, false)
+        ok(servicesOf(site.master!).offsets.queryOffset('g', 'orders', 0) < 1)
+        const pulled = await scene.ask(site.master!.node.address, pullRequest({}))
+        deepEqual(pulled!.body.toString().match(/first|second|third/g), ['second', 'third'])
+        equal(statusOf(site.master!)!.reseededAtMs, 0)
+      }
+    },
+  )
+
   scenario('both sites report the lag', shape, async (scene) => {
     const master = await scene.ready()
     for (const one of [master, scene.standby])

@@ -59,4 +59,15 @@ export const BROKER_REPLICATION_ADVICE: Readonly<Record<string, string>> = {
   replica_offset_dropped:
     'Expected if the topic or group was deleted. Otherwise create it on the master, and expect messages below `commitOffset` to be redelivered.',
   topic_recovery_failed: `${CHECK_DISK} Then restart the broker, or create the missing topics with \`apogee topic create\`.`,
+  site_fenced:
+    'Expected after a switch. After a disaster, [resend the unreplicated messages](../operating/standby.md#when-the-old-site-returns).',
+  site_promoted:
+    'Expected after `apogee standby switch`. [Move the applications](../operating/standby.md#move-the-applications) to this site.',
+  site_switch_abandoned:
+    'Run `apogee doctor` at the standby site, and repeat `apogee standby switch`.',
+  site_writes_stopped:
+    'Expected during `apogee standby switch`. If nothing follows within 20 s, see [An interrupted switch](../operating/standby.md#an-interrupted-switch).',
+  standby_order_config_failed: 'Check that all NameServers of the standby site are running.',
+  standby_reseed:
+    "Watch `apogee standby status` until it has caught up. To tolerate longer outages, raise the primary's `fileReservedTime`.",
 }

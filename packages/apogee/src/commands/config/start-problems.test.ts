@@ -22,7 +22,7 @@ const WITHOUT_NOTE = {
     dLegerClientAddress dLegerExternalClientAddress dLegerClientPort dLegerWitnesses dedupEntriesMax remotingAccessAddr
     remotingUnorderedTopics rebalanceLockMaxLiveTime zone zoneMode`,
   'only adds a capability': `grpcServerPort autoCreateTopicOnAllMasters recallMessageEnable maxDelayTimeMills slaveReadEnable
-    haTransferFromLastFile httpPort httpHost consoleMode consoleHosts`,
+    haTransferFromLastFile httpPort httpHost consoleMode consoleHosts standbyOf`,
   'changes only timing or batching': `waitTimeMillsInSendQueue maxTransferCountOnMessageInMemory maxTransferBytesOnMessageInDisk minLiteTTl
     maxTransferCountOnMessageInDisk popCkStayBufferTime filterCacheMax scheduleInFlightMax transactionChecksPerRoundMax
     drainLingerMillis haHousekeepingInterval haTakeBackTimeout haMetadataIntervalMs dLegerStopForwardMillis grpcClientExpiredMillis`,

@@ -31,8 +31,8 @@ export interface SiteDeps extends ReplicaOwners {
   trust: PeerTrust
   users: { exchangeWith(address: string): Promise<boolean> }
   /** Saves all tables. */
-  flush(): Promise<Error[]>
-  restart(truncation: LogTruncation): void
+  flush: () => Promise<Error[]>
+  restart: (truncation: LogTruncation) => void
 }
 
 export interface SiteProblem {

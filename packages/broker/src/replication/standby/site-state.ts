@@ -1,4 +1,4 @@
-// config/site.json: whether this broker's site is the primary. It overrides the role in the settings, so that a switch needs
+// config/site.json: whether this broker's site is the primary. It overrides the role in the settings, so a switch needs
 // no edit of them. A broker that has never had contact with another site has no file.
 import { ApogeeError, type Logger, silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
@@ -81,7 +81,7 @@ export class SiteFile {
   state: SiteState
   /** The role of this run. Another one needs a restart in place. */
   readonly isStandby: boolean
-  /** What the settings make of this broker at the primary site. */
+  /** The role that the settings give this broker while its site is the primary. */
   readonly configured: 'master' | 'slave' | 'member'
   private readonly path: string
   private readonly deps: FileDeps

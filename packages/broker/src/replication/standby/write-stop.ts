@@ -78,8 +78,9 @@ export class WriteStop {
       { event: 'site_writes_stopped', standby: mark.storeId },
       'A switch to the standby site has begun; this broker rejects writes',
     )
+    // A restarted standby can repeat an epoch. Its responses about the earlier attempt must not end this one.
+    this.seen = { epoch: mark.epoch, atMs: env.clock.monotonicMs() }
     setMark(topics, mark)
-    this.apply()
     ha.raft?.tables.appendProgress()
     const end = store.commitLog.appended
     const error = await files.topics.saveSoon()

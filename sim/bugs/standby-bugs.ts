@@ -1,0 +1,24 @@
+import type { PlantedBug } from './planted-bug.ts'
+
+const STANDBY = 'packages/broker/src/replication/standby'
+
+export const STANDBY_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'switch-without-write-stop',
+    simulator: 'standby',
+    seed: 1,
+    what: 'the primary continues to accept writes during a planned switch',
+    file: `${STANDBY}/write-stop.ts`,
+    find: 'this.isFenced || pending !== null',
+    replace: 'this.isFenced',
+  },
+  {
+    name: 'promotion-without-log-break',
+    simulator: 'standby',
+    seed: 5,
+    what: 'a promoted Raft founder does not rewind consumers that were ahead of it',
+    file: 'packages/broker/src/broker-replication.ts',
+    find: 'topics.takeOver()\n  logBreaks.markLoss()',
+    replace: 'topics.takeOver()',
+  },
+]
