@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import { encodeSettingList, SITE_STATUS_KEY, UniqKeySource } from '@apogee/protocol'
+import { encodeSettingList, OPEN_TAILS_KEY, SITE_STATUS_KEY, UniqKeySource } from '@apogee/protocol'
 import type { Handler } from '@apogee/remoting'
 import { acceptLossHandler } from './admin/accept-loss.ts'
 import { brokerConfigHandlers } from './admin/broker-config-admin.ts'
@@ -35,6 +35,7 @@ import { consumerOffsetHandlers } from './position/consumer-offset.ts'
 import { queueOffsetHandlers } from './position/queue-offset.ts'
 import { TimestampInquiries } from './position/timestamp-inquiries.ts'
 import { pullHandlers } from './pull/pull-message.ts'
+import { countOpenTails, savedTailsHandler } from './replication/standby/saved-tails.ts'
 import { siteHandlers } from './replication/standby/site-handlers.ts'
 import { recallHandlers } from './send/recall-message.ts'
 import { sendBackHandlers } from './send/send-back.ts'
@@ -202,6 +203,8 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
           info.set('openTransactions', String(await services.transactions.countOpen()))
           info.set('retirementStage', String(services.topics.retirementStage))
         }
+        if (services.site.exists)
+          info.set(OPEN_TAILS_KEY, String(countOpenTails({ ...services, disk })))
         const { grpcAddress, remotingAddress } = services.advertised.proxy
         if (grpcAddress !== null) info.set('proxyGrpcAddress', grpcAddress)
         if (remotingAddress !== null) info.set('proxyRemotingAddress', remotingAddress)
@@ -220,6 +223,7 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
     ...timerAdminHandlers({ ...services, clock }),
     ...clientAdminHandlers({ ...services, clock }),
     ...storeAdminHandlers(services),
+    savedTailsHandler({ ...services, disk }),
     ...haStatusHandlers(services),
     ...divergenceHandlers({ ...services, clock }),
     acceptLossHandler({ ...services, clock, log }),

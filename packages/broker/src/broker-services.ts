@@ -177,7 +177,6 @@ async function servicesOf(
       groupStarts,
       crashed: opened.report.crashed,
       startTruncation: tailRecovery.truncation,
-      metrics: new BrokerMetrics({ ...parts, clock }),
       spreader: new TopicSpreader(config, { client, peers, clock, log, topics }),
       slave: slaveService(parts, { clock, log }),
     },
@@ -186,11 +185,12 @@ async function servicesOf(
 }
 
 function withSite(
-  services: Omit<BrokerServices, 'site'>,
+  services: Omit<BrokerServices, 'metrics' | 'site'>,
   { diverged, env, log }: StartDeps,
 ): BrokerServices {
   const flush = (): Promise<Error[]> => flushTables(services.files)
-  return { ...services, site: new Site({ ...services, env, log, flush, restart: diverged }) }
+  const site = new Site({ ...services, env, log, flush, restart: diverged })
+  return { ...services, site, metrics: new BrokerMetrics({ ...services, site, clock: env.clock }) }
 }
 
 function transactionService(

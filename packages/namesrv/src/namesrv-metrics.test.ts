@@ -49,6 +49,19 @@ test('a dead or stopped broker has no master until it is retired', async () => {
   deepEqual(figures(), ['topics 0'])
 })
 
+test('a standby site is not reported as lacking a master', async () => {
+  const bench = new HandlerBench()
+  const body = encodeRegisterBrokerBody(brokerBody([]), false)
+  const fields = registerFields('a', '10.0.0.1:1', { brokerId: '1000000' })
+  await bench.call(RequestCode.REGISTER_BROKER, { fields, body, connection: new FakeConnection(1) })
+  const samples = [...routeSamples(bench.routes.table)]
+  equal(samples.find(({ labels }) => labels['role'] === 'slave')?.value, 1)
+  deepEqual(
+    samples.filter(({ name }) => name.endsWith('has_master')),
+    [],
+  )
+})
+
 test('peers cannot make the table of requests grow without a limit', () => {
   const counts = new RequestCounts()
   counts.requestDone(RequestCode.GET_ROUTEINFO_BY_TOPIC, 0)

@@ -1,5 +1,5 @@
 import { evictRarest, type MetricSample } from '@apogee/base'
-import { requestCodeName, responseCodeName } from '@apogee/protocol'
+import { requestCodeName, responseCodeName, STANDBY_ID_BASE } from '@apogee/protocol'
 import type { RequestObserver } from '@apogee/remoting'
 import { brokerDataOf, hasMaster } from './core/broker-table.ts'
 import type { RouteTable } from './core/route-table.ts'
@@ -47,14 +47,18 @@ export function* routeSamples(table: RouteTable): Generator<MetricSample> {
   const { brokers, roster, topics } = table
   const names = new Map<string, { cluster: string; masters: number; slaves: number }>()
   for (const [name, cluster] of roster.absent()) names.set(name, { cluster, masters: 0, slaves: 0 })
+  const standbys = new Set<string>()
   for (const replicaSet of brokers.allReplicaSets()) {
     const { brokerName, cluster } = brokerDataOf(replicaSet)
+    if ([...replicaSet.members.keys()].every((id) => id >= STANDBY_ID_BASE))
+      standbys.add(brokerName)
     const masters = Number(hasMaster(replicaSet))
     names.set(brokerName, { cluster, masters, slaves: replicaSet.members.size - masters })
   }
   const clusters = new Map<string, { master: number; slave: number }>()
   for (const [name, { cluster, masters, slaves }] of names) {
-    yield gauge('apogee_namesrv_broker_has_master', masters, { cluster, node_id: name })
+    if (!standbys.has(name))
+      yield gauge('apogee_namesrv_broker_has_master', masters, { cluster, node_id: name })
     const { master = 0, slave = 0 } = clusters.get(cluster) ?? {}
     clusters.set(cluster, { master: master + masters, slave: slave + slaves })
   }

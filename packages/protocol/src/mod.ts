@@ -344,6 +344,8 @@ export {
 export * from './message/used-options.ts'
 export * from './message/waiting.ts'
 export { zstdFrameEnd } from './message/zstd-frame.ts'
+export * from './standby/saved-tails.ts'
 export * from './standby/site-status.ts'
+export * from './standby/site-status-body.ts'
 export { FieldKeys } from './text/field-keys.ts'
 export { unescapeJson } from './text/json-text.ts'

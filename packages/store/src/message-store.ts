@@ -29,6 +29,7 @@ import { type FindLogUser, referenceText } from './retention/log-references.ts'
 import type { RetentionWatch } from './retention/retention-watch.ts'
 import type { DiskLoad } from './schedule/disk-load.ts'
 import { ReadFor, type ReadOwner } from './schedule/read-owner.ts'
+import type { ReadScheduler } from './schedule/read-scheduler.ts'
 
 /**
  * The store of one broker (DefaultMessageStore): the commit log, and the queues and indexes derived from it. Owns
@@ -318,6 +319,11 @@ export class MessageStore {
     const { foundByKind, repairedByKind } = this.damageReport
     const found = foundByKind.record + foundByKind.log_file + this.openParts.repairs.skippedUnits
     return { found, repaired: repairedByKind.record + repairedByKind.log_file }
+  }
+
+  /** For reading other files on the store's disk. */
+  get reads(): Pick<ReadScheduler, 'read' | 'turn'> {
+    return this.openParts.reads
   }
 
   get diskLoad(): DiskLoad {

@@ -44,7 +44,7 @@ const NAME_SERVER: MetricSection = {
     }),
     ...families('gauge', ['cluster', 'node_id'], {
       apogee_namesrv_broker_has_master:
-        '1 if a broker name has a master, otherwise 0. When its last broker stops or fails, the series stays at 0 until the name returns or is retired.',
+        '1 if a broker name has a master, otherwise 0. When its last broker stops or fails, the series stays at 0 until the name returns or is retired. A name whose registered brokers are all standbys has no series.',
     }),
     ...families('gauge', [], { apogee_namesrv_topics: 'Topics that have a route.' }),
     ...families('counter', ['request_code', 'response_code'], {

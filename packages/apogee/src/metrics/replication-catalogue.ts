@@ -90,4 +90,19 @@ const RAFT: MetricSection = {
   ],
 }
 
-export const REPLICATION_SECTIONS: readonly MetricSection[] = [REPLICATION, RAFT]
+const STANDBY: MetricSection = {
+  title: 'Standby site',
+  introduction:
+    'Only brokers that know another site report these. A standby reports its own lag, and a master that of its most current standby.',
+  families: families('gauge', [], {
+    apogee_broker_is_standby: '1 on a standby, and 0 at the primary site.',
+    apogee_standby_connected:
+      '1 if this standby, or any standby of this master, is replicating; otherwise 0.',
+    apogee_standby_lag_seconds:
+      'Age of the oldest message that the standby lacks. On a disconnected standby, the time since it was last current.',
+    apogee_standby_lag_messages:
+      'Records that the standby lacks, including those of system topics. Estimated for a large backlog, and absent if unknown.',
+  }),
+}
+
+export const REPLICATION_SECTIONS: readonly MetricSection[] = [REPLICATION, RAFT, STANDBY]

@@ -20,6 +20,7 @@ function reasonOf(masterOffset: number, node?: object): string | null {
     config: { values: { brokerId: 2, dLegerSelfId: 'n1', namesrvAddr: 'namesrv:9876' } },
     store: { failure: null, commitLog: { full: false } },
     diskWatch: { problem: null },
+    site: { status: () => null },
     outer: { refusedFor: null, registeredCount: 1 },
     ha: {
       slave: { status: { state: 'following', masterOffset, maxOffset: APPENDED } },

@@ -43,6 +43,8 @@ export function brokerNotReady({ services }: Broker): string | null {
   if (config.values.namesrvAddr !== '' && registeredCount === 0) {
     return 'not registered with any NameServer'
   }
+  // A switch needs the standby most when its primary is gone.
+  if (services.site.status()?.canBePromoted) return null
   const isBehind = slave !== undefined && slave.masterOffset - slave.maxOffset > BEHIND_BYTES_MAX
   return notFollowing ?? (isBehind ? 'is still catching up with its master' : null)
 }

@@ -30,13 +30,13 @@ import { actsAsMaster, type HealthDeps, healthNumbers } from './health-numbers.t
 import { integrityNumbers } from './integrity-numbers.ts'
 import { groupLabels, LagNumbers } from './lag-numbers.ts'
 import { popNumbers } from './pop-numbers.ts'
-import { replicationNumbers } from './replication-numbers.ts'
+import { type ReplicationNumbersDeps, replicationNumbers } from './replication-numbers.ts'
 import { versionDesc } from './runtime-info.ts'
 import { SeriesLimits } from './series-limits.ts'
 import { probeStableAddress } from './stable-address-probe.ts'
 import { unreadNumbers } from './unread-numbers.ts'
 
-export interface BrokerMetricsDeps extends HealthDeps {
+export interface BrokerMetricsDeps extends HealthDeps, ReplicationNumbersDeps {
   client: RemotingClient
   topics: TopicConfigManager
   groups: SubscriptionGroupManager

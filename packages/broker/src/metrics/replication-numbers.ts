@@ -5,6 +5,8 @@ import type { HaServices } from '../replication/ha-services.ts'
 import { linkSlowsSends } from '../replication/link-load.ts'
 import type { RaftMember } from '../replication/raft/raft-member.ts'
 import { lagOf, slaveName } from '../replication/replication-info.ts'
+import type { Site } from '../replication/standby/site.ts'
+import { standbyNumbers } from './standby-numbers.ts'
 
 /** A gauge without the labels that all metrics of a broker have. */
 export interface ReplicationNumber {
@@ -17,6 +19,7 @@ export interface ReplicationNumbersDeps {
   config: BrokerConfig
   store: MessageStore
   ha: HaServices
+  site: Pick<Site, 'status'>
 }
 
 /** The metrics of replication. Their names are Apogee's own, since RocketMQ 5.x has none for them. */
@@ -28,6 +31,7 @@ export function* replicationNumbers(deps: ReplicationNumbersDeps): Generator<Rep
   const { appended, confirmed } = store.watermarks
   yield { name: 'apogee_replication_log_end_offset', labels: {}, value: appended }
   yield { name: 'apogee_replication_confirmed_offset', labels: {}, value: confirmed }
+  for (const [name, value] of standbyNumbers(deps.site.status())) yield { name, labels: {}, value }
   if (ha.raft !== null) yield* ofRaftGroup(ha.raft)
   if (ha.master !== null) yield* ofMaster(deps, ha.master)
   if (ha.slave !== null) yield* ofSlave(ha.slave)

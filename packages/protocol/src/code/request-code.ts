@@ -259,6 +259,8 @@ export const ApogeeRequestCode = {
   SWITCH_SITE: 0x4232,
   /** Makes a broker of the primary site forget the other sites, until one of them contacts it again. */
   FORGET_STANDBY: 0x4233,
+  /** See SavedTailsRequestHeader. */
+  SAVED_TAILS: 0x4234,
 } as const
 
 let names: ReadonlyMap<number, string> | null = null

@@ -1,0 +1,30 @@
+import {
+  type BodyCodec,
+  bool,
+  double,
+  list,
+  long,
+  name,
+  nullable,
+  record,
+  text,
+} from '../body/codec.ts'
+import type { SiteStatus, StandbyLag, StandbyReport } from './site-status.ts'
+
+const Lag = record<StandbyLag>({ ms: double(), messages: nullable(double()), isEstimate: bool() })
+
+export const SiteStatusBody: BodyCodec<SiteStatus> = record<SiteStatus>({
+  role: name(['primary', 'standby'], 'standby'),
+  switchedAtMs: long(),
+  otherSites: list(text()),
+  isMaster: bool(),
+  isSwitching: bool(),
+  canBePromoted: bool(),
+  logEnd: long(),
+  lastMessageMs: long(),
+  source: nullable(text()),
+  lag: nullable(Lag),
+  standbys: list(record<StandbyReport>({ address: text(), isConnected: bool(), lag: Lag })),
+  reseededAtMs: long(),
+  problem: nullable(record<{ code: string; message: string }>({ code: text(), message: text() })),
+})
