@@ -9,6 +9,7 @@ import { DeadLetterOperations } from './operations/dead-letters/dead-letter-oper
 import { DivergenceOperations } from './operations/divergence-operations.ts'
 import { GroupDivergenceOperations } from './operations/group-divergence-operations.ts'
 import { HistoryOperations } from './operations/history-operations.ts'
+import { MaintenanceOperations } from './operations/maintenance/maintenance-operations.ts'
 import { MessageOperations } from './operations/message/message-operations.ts'
 import { NamesrvOperations } from './operations/namesrv-operations.ts'
 import { OffsetOperations } from './operations/offset-operations.ts'
@@ -16,6 +17,7 @@ import { reportMissed } from './operations/partial-results.ts'
 import { RaftOperations } from './operations/raft-operations.ts'
 import { RetirementOperations } from './operations/retirement-operations.ts'
 import { MessageSearch } from './operations/search/message-search.ts'
+import { StandbyOperations } from './operations/standby/standby-operations.ts'
 import { TopicOperations } from './operations/topic/topic-operations.ts'
 import { AdminTransport, type AdminTransportOptions } from './transport/admin-transport.ts'
 
@@ -37,6 +39,10 @@ export class Admin {
   readonly brokers: BrokerOperations
   /** Permanent removal of brokers. */
   readonly retirement: RetirementOperations
+  /** Whether a server can be stopped safely. */
+  readonly maintenance: MaintenanceOperations
+  /** The lag of a standby site, switches between sites, and unreplicated messages. */
+  readonly standby: StandbyOperations
   /** Raft group membership and leadership. */
   readonly raft: RaftOperations
   /** Recovery from diverged master and slave logs. */
@@ -97,6 +103,8 @@ export class Admin {
     this.groups = new GroupAdmin(transport, this)
     this.deadLetters = new DeadLetterOperations(this)
     this.retirement = new RetirementOperations(this)
+    this.maintenance = new MaintenanceOperations(transport, this.cluster)
+    this.standby = new StandbyOperations(transport)
     this.users = new UserOperations(transport, this.cluster)
     this.access = new AccessOperations(transport, this)
     reportMissed(this, (scoped) => new Admin(scoped))

@@ -35,6 +35,7 @@ import {
   producerConnection,
   producerList,
 } from './client/connected-clients.ts'
+import { clusterCanStop } from './cluster/can-stop.ts'
 import { clusterEvents } from './cluster/cluster-events.ts'
 import { clusterList } from './cluster/cluster-list.ts'
 import { clusterReplicas } from './cluster/cluster-replicas.ts'
@@ -75,6 +76,8 @@ import {
   skipAccumulatedMessage,
 } from './offset/reset-offset.ts'
 import { reportingCommand } from './partial-output.ts'
+import { standbyForget, standbyStatus, standbySwitch } from './standby/site-commands.ts'
+import { standbyResend, standbyUnreplicated } from './standby/unreplicated-commands.ts'
 import { queryCq } from './stats/query-cq.ts'
 import { statsAll } from './stats/stats-all.ts'
 import { allocateMq } from './topic/allocate-mq.ts'
@@ -95,6 +98,12 @@ export const adminCommands: readonly AdminCommand[] = [
   clusterReplicas,
   clusterRt,
   clusterEvents,
+  clusterCanStop,
+  standbyStatus,
+  standbySwitch,
+  standbyUnreplicated,
+  standbyResend,
+  standbyForget,
   brokerStatus,
   haStatus,
   getBrokerEpoch,

@@ -11,7 +11,8 @@ import type { OperationScope } from '../transport/operation-scope.ts'
 import { type AdminCommand, type CommandContext, type CommandOutput, isStream } from './command.ts'
 
 const PREVIEW_TIMEOUT_MS = 2_000
-const NEEDS_NO_MASTER = /^(?:kv|namesrv),|^broker,(?:retire|accept-loss|resolve-divergence)$/
+const NEEDS_NO_MASTER =
+  /^(?:kv|namesrv|standby),|^broker,(?:retire|accept-loss|resolve-divergence)$/
 
 /** Returns the command with the missed brokers in the `problems` of every output. */
 export function reportingCommand(command: AdminCommand): AdminCommand {

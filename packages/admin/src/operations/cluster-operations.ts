@@ -22,6 +22,7 @@ import {
 import { missingMembers } from './missing-members.ts'
 import { type ReplicaStatus, replicaStatuses } from './replica-status.ts'
 import { brokerPermissions } from './server-config.ts'
+import { requirePrimary } from './standby/site-status.ts'
 import type { BrokerStatus, BrokerTarget, Where } from './where.ts'
 
 /** Finds clusters and brokers through the NameServer. */
@@ -75,6 +76,7 @@ export class ClusterOperations {
     if (!withSlaves) expectMasters(this.transport, named)
     const found = named.filter(({ brokerId }) => withSlaves || brokerId === 0)
     if (found.length > 0) return found
+    requirePrimary(named)
     const name = brokerName === undefined ? '' : ` named ${brokerName}`
     const place = clusterName === undefined ? '' : ` in cluster ${clusterName}`
     const message = `no ${withSlaves ? 'broker' : 'master'}${name} is registered${place}`
@@ -99,6 +101,7 @@ export class ClusterOperations {
     const all = await this.brokers()
     const found = all.find((one) => one.brokerName === brokerName && one.brokerId === 0)
     if (found !== undefined) return found
+    requirePrimary(all.filter((one) => one.brokerName === brokerName))
     const known = [...new Set(all.map((one) => one.brokerName))].join(', ') || 'none'
     throw new AdminError(
       AdminErrorCode.BROKER_NOT_FOUND,

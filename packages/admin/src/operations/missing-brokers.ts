@@ -3,6 +3,7 @@ import { ClusterInfo, RequestCode } from '@apogee/protocol'
 import { AdminErrorCode } from '../admin-error.ts'
 import type { AdminRequest, AdminTransport } from '../transport/admin-transport.ts'
 import { type Problem, tryEach } from './answers.ts'
+import { isStandby } from './standby/site-status.ts'
 import type { BrokerTarget, Where } from './where.ts'
 
 /** The other NameServers only supplement the current one, so a hung one must not delay the operation for long. */
@@ -57,7 +58,10 @@ export function expectMasters(
 ): void {
   for (const [name, members] of Map.groupBy(brokers, ({ brokerName }) => brokerName)) {
     if (members.some(({ brokerId }) => brokerId === 0)) continue
-    scope?.add(missing(name, 'is skipped because its master is down: retry when it is back up'))
+    const reason = members.every(isStandby)
+      ? 'its master is at the other site'
+      : 'its master is down: retry when it is back up'
+    scope?.add(missing(name, `is skipped because ${reason}`))
   }
 }
 
@@ -68,7 +72,10 @@ export function reportStandIns(
 ): void {
   for (const { address, brokerId, brokerName } of readers) {
     if (brokerId === 0) continue
-    const reason = `has no master: its replica ${address} answered, and may lack the latest changes`
+    const source = isStandby({ brokerId })
+      ? 'has its master at the other site: its standby'
+      : 'has no master: its replica'
+    const reason = `${source} ${address} answered, and may lack the latest changes`
     scope?.addDown(missing(brokerName, reason))
   }
 }

@@ -5,6 +5,7 @@ import type { AdminTransport } from '../transport/admin-transport.ts'
 import { inParallel, type Problem, tryEach } from './answers.ts'
 import { missing, ROSTER_REQUEST } from './missing-brokers.ts'
 import { raftMembers, witnessStates } from './raft-peers.ts'
+import { isStandby } from './standby/site-status.ts'
 import type { BrokerTarget } from './where.ts'
 
 const MEMBERSHIP_TIMEOUT_MS = 2_000
@@ -87,7 +88,10 @@ function missingReplicas(
 ): Problem[] {
   const count = (known?.replicas ?? 0) - registered.size
   if (count <= 0) {
-    return registered.has(0) ? [] : [missing(`the master of ${name}`, NOT_REGISTERED)]
+    const isStandbySite = [...registered.keys()].every((brokerId) => isStandby({ brokerId }))
+    return registered.has(0) || isStandbySite
+      ? []
+      : [missing(`the master of ${name}`, NOT_REGISTERED)]
   }
   const retire = `apogee broker retire ${shellWord(name)} --missing-slaves`
   const reason = registered.has(0)

@@ -5,7 +5,7 @@ import type { OperationScope } from '../transport/operation-scope.ts'
 
 /** Operations that are complete although a broker is down: any one broker can serve them, or they follow a failover. */
 const TOLERANT =
-  /^(?:(?:raft|retirement|divergences|groupDivergences)\.\w+|users\.(?:list|get|rules|rulesOf|export)|access\.(?:check|may)|messages\.placeFor|deadLetters\.resolve)$/
+  /^(?:(?:raft|retirement|maintenance|standby|divergences|groupDivergences)\.\w+|users\.(?:list|get|rules|rulesOf|export)|access\.(?:check|may)|messages\.placeFor|deadLetters\.resolve)$/
 
 /**
  * Intercepts every method of an Admin's resources. Each call runs on a new Admin, which `create` returns for a scoped

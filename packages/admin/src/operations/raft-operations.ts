@@ -14,6 +14,7 @@ import {
   wantedMembers,
 } from './raft-resize.ts'
 import { isDiskProblem } from './replica-status.ts'
+import { requirePrimary } from './standby/site-status.ts'
 import { wait } from './wait.ts'
 import type { BrokerTarget } from './where.ts'
 
@@ -81,6 +82,7 @@ export class RaftOperations {
   /** Returns the brokerName of the only Raft group. Rejects with ADMIN_USAGE when there is none, or several. */
   async onlyRaftGroup(): Promise<string> {
     const { results } = await this.cluster.status()
+    requirePrimary(results)
     const members = results.filter(({ runtime }) => runtime?.has('raftMembers'))
     const names = [...new Set(members.map(({ brokerName }) => brokerName))]
     if (names.length > 1)
@@ -292,6 +294,7 @@ export class RaftOperations {
       const all = await this.cluster.targets({ brokerName }, true)
       const master = all.find(({ brokerId }) => brokerId === 0)
       if (master !== undefined) return master
+      requirePrimary(all)
       await wait(clock, POLL_MS)
     }
     throw await this.noMaster(brokerName)

@@ -1,5 +1,6 @@
 import { isReadable, isWriteable } from '@apogee/protocol'
 import { type BrokerIdentity, brokerIdentity } from './broker-identity.ts'
+import { isStandby } from './standby/site-status.ts'
 import type { BrokerStatus } from './where.ts'
 
 /** The kinds of requests that a broker serves to clients. */
@@ -18,7 +19,7 @@ export interface ReplicaStatus extends BrokerIdentity {
   readonly brokerName: string
   readonly brokerId: number
   readonly address: string
-  /** The brokerRole. If the broker does not tell it, this is MASTER or SLAVE, by the broker id. */
+  /** The brokerRole, or STANDBY. If the broker does not tell it, this is MASTER or SLAVE, by the broker id. */
   readonly role: string
   /** Whether the broker answered. */
   readonly isUp: boolean
@@ -64,12 +65,15 @@ export function replicaStatuses(
       brokerId: broker.brokerId,
       address: broker.address,
       ...brokerIdentity(broker, brokers),
-      role: textOf(broker, 'brokerRole') ?? (broker.brokerId === 0 ? 'MASTER' : 'SLAVE'),
+      role: isStandby(broker)
+        ? 'STANDBY'
+        : (textOf(broker, 'brokerRole') ?? (broker.brokerId === 0 ? 'MASTER' : 'SLAVE')),
       isUp,
       offset: numberOf(broker, 'commitLogMaxOffset'),
       confirmedOffset: numberOf(broker, 'confirmedOffset'),
       ...(broker.brokerId === 0 ? asMaster(broker) : asSlave(broker, master ?? null)),
-      serves: isUp ? servicesOf(broker, master ?? null).filter(isPermitted) : [],
+      serves:
+        isUp && !isStandby(broker) ? servicesOf(broker, master ?? null).filter(isPermitted) : [],
     }
   })
 }

@@ -3,6 +3,7 @@ import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import { askEach, orNull, type Problem, problemOf } from './answers.ts'
 import { type BacklogDeps, type BrokerBacklog, backlogOf, lossWarnings } from './broker-backlog.ts'
 import { ROSTER_REQUEST } from './missing-brokers.ts'
+import { requirePrimary } from './standby/site-status.ts'
 import { wait } from './wait.ts'
 
 /** Clients refresh their routes every 30 s. */
@@ -41,6 +42,10 @@ export class RetirementOperations {
     const { problems, results } = await askEach(await transport.allNamesrvs(), String, (address) =>
       transport.callBody(address, ROSTER_REQUEST, ClusterInfo),
     )
+    const ids = results.flatMap((view) => [
+      ...(view.brokerAddrTable.get(name)?.brokerAddrs.keys() ?? []),
+    ])
+    requirePrimary(ids.map((brokerId) => ({ brokerId })))
     const isRetired = results.some((view) => view.knownBrokers?.get(name)?.isRetired)
     const isKnown = results.some((view) => (view.knownBrokers ?? view.absentBrokers)?.has(name))
     const isUp = results.some((view) => view.brokerAddrTable.get(name)?.brokerAddrs.has(0))

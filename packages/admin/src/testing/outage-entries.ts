@@ -9,6 +9,8 @@ const NAMESRV = null
 const GIVEN = null
 /** Not run: any one broker can serve it. */
 const ANY = null
+/** Not run: it needs two sites, and the tests in commands/standby cover their outages. */
+const SITES = null
 /** Replaced by a message of the master that is up. */
 export const MESSAGE: unique symbol = Symbol('message')
 
@@ -46,6 +48,13 @@ export const OPERATIONS: Readonly<Record<string, readonly unknown[] | null>> = {
   'retirement.retire': GIVEN,
   'retirement.cancel': GIVEN,
   'retirement.forgetSlaves': GIVEN,
+  'maintenance.canStop': GIVEN,
+  'standby.status': [],
+  'standby.plan': SITES,
+  'standby.switch': SITES,
+  'standby.forget': [],
+  'standby.unreplicated': SITES,
+  'standby.resend': SITES,
   'raft.members': GIVEN,
   'raft.onlyRaftGroup': GIVEN,
   'raft.add': GIVEN,
@@ -167,6 +176,12 @@ export const COMMANDS: Readonly<Record<string, string | null>> = {
   'cluster list': '',
   'cluster replicas': '',
   'cluster events': '',
+  'cluster can-stop': GIVEN,
+  'standby status': '',
+  'standby switch': SITES,
+  'standby forget': SITES,
+  'standby unreplicated': SITES,
+  'standby resend': SITES,
   'cluster rt': '-a 2',
   'broker status': '-c DefaultCluster',
   'broker replication': '-c DefaultCluster',

@@ -14,7 +14,7 @@ export const NEEDS_RAFT: RegExp =
 
 /** These repair a failure that the cluster does not have, so they are refused after their requests. */
 export const REFUSED: RegExp =
-  /[dD]ivergences?(?:\.plan|\.resolve|$)|staleMember|accept-?[lL]oss|skip-?[mM]essage/
+  /[dD]ivergences?(?:\.plan|\.resolve|$)|staleMember|standby\.switch|accept-?[lL]oss|skip-?[mM]essage/
 
 /** Runs until it is interrupted. */
 export const ENDLESS = 'cluster rt'
@@ -48,6 +48,11 @@ export const MORE_OPERATIONS: Readonly<Record<string, Arguments>> = {
   'retirement.retire': ['broker-2', { waitMs: 1000 }],
   'retirement.cancel': ['broker-2'],
   'retirement.forgetSlaves': [broker],
+  'maintenance.canStop': [broker],
+  'standby.plan': [],
+  'standby.switch': [],
+  'standby.unreplicated': [],
+  'standby.resend': [],
   'raft.members': [broker],
   'raft.onlyRaftGroup': [],
   'raft.add': [broker, 'n3', '10.0.0.4:40911'],
@@ -105,6 +110,11 @@ export const MORE_OPERATIONS: Readonly<Record<string, Arguments>> = {
 }
 
 export const MORE_COMMANDS: Readonly<Record<string, string>> = {
+  'cluster can-stop': broker,
+  'standby switch': '--dry-run',
+  'standby forget': '',
+  'standby unreplicated': '',
+  'standby resend': '',
   'broker epochs': `-b ${broker}`,
   'broker members': `-b ${broker}`,
   'broker add-member': `n3 -b ${broker} -p 10.0.0.4:40911`,

@@ -301,6 +301,11 @@ export class AdminTransport {
     return this.derived({ sign }, this.watch)
   }
 
+  /** @internal Returns a transport with the same connections and credentials for the NameServers of another site. */
+  forNameServers(namesrvAddrs: readonly string[]): AdminTransport {
+    return this.derived({ namesrvAddrs }, this.watch)
+  }
+
   /** Returns a transport with the same options that opens its own connections. The caller must close it. */
   withNewConnections(): AdminTransport {
     return new AdminTransport(this.options, this.env)

@@ -15,6 +15,7 @@ export const NOUNS: Readonly<Record<string, Noun>> = {
   cluster: { summary: 'clusters and their brokers', isServer: true },
   broker: { summary: 'brokers: status, replication, get-config, drain', isServer: true },
   namesrv: { summary: 'NameServers: get-config, set-config', isServer: true },
+  standby: { summary: 'a standby site: status, switch, unreplicated, resend' },
   client: { summary: 'connected clients' },
   producer: { summary: 'connected producers' },
   kv: { summary: 'key-value configuration of NameServers' },

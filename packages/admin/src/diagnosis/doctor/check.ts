@@ -60,6 +60,7 @@ type CheckId =
   | 'refusals'
   | 'replica-log'
   | 'settings'
+  | 'standby'
   // Only `migrate check` has the following checks.
   | 'features'
   | 'order'

@@ -21,6 +21,7 @@ import { isApogee, softwareOf } from '../../operations/broker-identity.ts'
 import { firstNames, NAMED_MAX } from '../../operations/first-names.ts'
 import { ROSTER_REQUEST } from '../../operations/missing-brokers.ts'
 import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
+import { isStandby } from '../../operations/standby/site-status.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
 import { ProxyRefusal } from '../../transport/proxy-refusal.ts'
 import { examineAccess, keysCheck } from './access-checks.ts'
@@ -55,6 +56,7 @@ import { checkRetention } from './retention-checks.ts'
 import { checkClock, checkDisk, checkVersions, type RuntimeInfo } from './runtime-checks.ts'
 import { checkUnsupportedSettings, checkZones, examineOtherSettings } from './settings-checks.ts'
 import { examineStableAddresses } from './stable-address-checks.ts'
+import { examineStandby } from './standby-checks.ts'
 
 const START_NAMESERVER =
   'start one with `apogee start` or `apogee namesrv`, or specify another with -n'
@@ -121,6 +123,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
       members.map(({ config }) => config),
     ),
     ...checkGroups(statuses),
+    ...(await examineStandby(deps.admin.transport, statuses, deps.now())),
     ...checkZones(views[0]!, members),
     ...(await examineReplicaLogs(deps.admin, members, deps.now())),
   )
@@ -201,7 +204,9 @@ export function checkMasters(
   absent: readonly Check[] = [],
 ): Check[] {
   const checks = [...absent]
-  const names = [...new Set(brokers.map(({ brokerName }) => brokerName))]
+  const names = [
+    ...new Set(brokers.filter((one) => !isStandby(one)).map(({ brokerName }) => brokerName)),
+  ]
   const masterNames = brokers
     .filter(({ brokerId }) => brokerId === 0)
     .map(({ brokerName }) => brokerName)
@@ -231,6 +236,8 @@ export function checkMasters(
     checks.push(problem('master', address, `is advertised by ${list}`, hint))
   }
   if (checks.length > 0) return checks
+  if (brokers.length > 0 && names.length === 0)
+    return [ok('master', 'cluster', 'is a standby site, which needs no master')]
   const masters = `${names.length} broker name${names.length === 1 ? '' : 's'}`
   return [
     ok(

@@ -6,6 +6,7 @@ import { parseAddress } from '@apogee/remoting'
 import { raftProblems, runningMembers } from '../../operations/raft-operations.ts'
 import { type RaftCuts, raftCuts, raftMembers, witnessStates } from '../../operations/raft-peers.ts'
 import { isDiskProblem, type ReplicaStatus, SINGLE_COPY } from '../../operations/replica-status.ts'
+import { isStandby } from '../../operations/standby/site-status.ts'
 import { brokerTarget, bytesText, type Check, ok, problem, skipped, warning } from './check.ts'
 import { isLoopback, notFollowingHint } from './replication-hints.ts'
 
@@ -21,7 +22,7 @@ export function checkReplication(
   configs: readonly ReadonlyMap<string, string>[] = [],
 ): Check[] {
   return replicas.flatMap((replica, at) => {
-    if (!replica.isUp) return []
+    if (!replica.isUp || isStandby(replica)) return []
     if (replica.problem?.includes(divergenceHint(replica.brokerName))) return [diverged(replica)]
     if (replica.brokerId !== 0) {
       const master = replicas.findIndex(

@@ -1,25 +1,11 @@
 // Compares the settings that give stored data its meaning. Pure.
-import { DATA_SETTINGS } from '@apogee/protocol'
 import { isApogee } from '../../operations/broker-identity.ts'
+import { dataSettingChanges } from '../../operations/data-settings.ts'
 import { runtimeNumber } from '../../operations/runtime-values.ts'
 import { brokerTarget, type Check, ok, problem, warning } from '../doctor/check.ts'
 import { type Member, type NewConfig, topologyOf } from './facts.ts'
 
 type Config = ReadonlyMap<string, string>
-
-/** The changes that cost no message, and are only warnings. */
-const HARMLESS: Partial<
-  Record<(typeof DATA_SETTINGS)[number], (from: string, to: string) => boolean>
-> = {
-  // Each store has its own files of these kinds, which `config check` measures.
-  mappedFileSizeConsumeQueue: () => true,
-  mappedFileSizeTimerLog: () => true,
-  fileReservedTime: (from, to) => Number(to) > Number(from),
-  // Apogee's default, with which it still reads the old retry topics.
-  enableRetryTopicV2: (_, to) => to === 'true',
-  // The defaults of RocketMQ 4 and of Apogee.
-  transactionCheckInterval: (from, to) => from === '60000' && to === '30000',
-}
 
 /** Compares `config` with the settings under which the data was written. Older versions do not have them all. */
 export function checkDataSettings(
@@ -28,13 +14,9 @@ export function checkDataSettings(
   config: Config,
   make: typeof problem = problem,
 ): Check[] {
-  const checks = DATA_SETTINGS.flatMap((key) => {
-    const [from, to] = [source, config].map((one) => one.get(key)?.trim().replaceAll(/\s+/g, ' '))
-    if (from === undefined || to === undefined || from === to) return []
-    const report = HARMLESS[key]?.(from, to) ? warning : make
-    const text = `has ${key}=${to}, but the data was written with ${from}`
-    return report('data-settings', target, text, `set ${key}=${from}`)
-  })
+  const checks = dataSettingChanges(source, config).map(({ hint, isHarmless, text }) =>
+    (isHarmless ? warning : make)('data-settings', target, text, hint),
+  )
   return checks.length > 0
     ? checks
     : [ok('data-settings', target, 'has the settings that the data depends on')]

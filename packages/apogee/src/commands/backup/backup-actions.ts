@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { type Admin, AdminError, AdminErrorCode, type Row } from '@apogee/admin'
+import { type Admin, AdminError, AdminErrorCode, type Row, requirePrimary } from '@apogee/admin'
 import { shellWord } from '@apogee/base'
 import {
   type BackupWork,
@@ -158,6 +158,7 @@ async function masterAddress({ cluster }: Admin, broker: string): Promise<string
   const named = (await cluster.brokers()).filter(({ brokerName }) => brokerName === broker)
   const master = named.find(({ brokerId }) => brokerId === 0)
   if (master !== undefined) return master.address
+  requirePrimary(named)
   const text =
     named.length === 0
       ? `no registered broker is named ${broker}`

@@ -1,0 +1,219 @@
+import { compareText } from '@apogee/base'
+import type { StandbyLag } from '@apogee/protocol'
+import type { SiteSelection } from '../../operations/standby/sites.ts'
+import type { BrokerSite } from '../../operations/standby/standby-operations.ts'
+import {
+  lastMessageText,
+  requireUnblocked,
+  type SwitchPlanOptions,
+  type SwitchStep,
+} from '../../operations/standby/switch-plan.ts'
+import {
+  type AdminCommand,
+  type AdminOption,
+  command,
+  type Row,
+  type TableOutput,
+} from '../command.ts'
+import { column, countOf, done, type Extras, numbers, table, wide } from '../shared/output.ts'
+
+export const SITE_SELECTION: readonly AdminOption[] = [
+  { flags: '-c, --clusterName <name>', key: 'clusterName', help: 'only this cluster' },
+  { flags: '-b, --brokerName <name>', key: 'brokerName', help: 'only this broker name' },
+]
+
+const LAG_COLUMNS = [
+  numbers('lagMs', 'LAG', {
+    format: (ms) => (typeof ms === 'number' ? `${(ms / 1000).toFixed(1)} s` : '-'),
+  }),
+  numbers('lagMessages', 'MESSAGES', {
+    shown: (row) => (row['isEstimate'] ? `~${String(row['lagMessages'])}` : row['lagMessages']),
+  }),
+  column('lastMessageAtMs', 'LAST MESSAGE'),
+]
+
+function lagCells(lag: StandbyLag | null | undefined): Row {
+  return {
+    lagMs: lag?.ms ?? null,
+    lagMessages: lag?.messages ?? null,
+    isEstimate: lag?.isEstimate ?? false,
+  }
+}
+
+function stateOf({ site }: BrokerSite): string | null {
+  if (site === null || site.otherSites.length === 0) return 'no standby'
+  if (site.isSwitching) return 'switching'
+  if (site.role === 'primary' && !site.isMaster) return null
+  return site.source !== null || site.standbys.some(({ isConnected }) => isConnected)
+    ? 'connected'
+    : 'disconnected'
+}
+
+/** Codes 106, 28. */
+export const standbyStatus: AdminCommand = command<SiteSelection>({
+  name: null,
+  path: ['standby', 'status'],
+  summary: 'Show the role of this site, and what the loss of the primary site would cost',
+  options: SITE_SELECTION,
+  examples: ['standby status', 'standby status --watch 2'],
+  async run({ admin }, options) {
+    const { problems, results } = await admin.standby.status(options)
+    const rows = results.map((broker) => {
+      const { address, brokerName, name, site } = broker
+      const { lag, lastMessageMs, ...rest } = site ?? {
+        role: 'primary',
+        lag: null,
+        lastMessageMs: 0,
+      }
+      return {
+        name,
+        broker: brokerName,
+        address,
+        state: stateOf(broker),
+        ...lagCells(lag),
+        lastMessageAtMs: lastMessageMs,
+        ...rest,
+      }
+    })
+    const columns = [
+      column('name', 'BROKER'),
+      column('role', 'ROLE'),
+      column('state', 'STATE'),
+      ...LAG_COLUMNS,
+      column('otherSites', 'OTHER SITE'),
+      ...wide(
+        column('address', 'ADDRESS'),
+        column('canBePromoted', 'PROMOTABLE'),
+        column('switchedAtMs', 'SWITCHED'),
+        column('reseededAtMs', 'RESEEDED'),
+      ),
+    ]
+    const warnings = results.flatMap(({ name, site }) =>
+      site?.problem ? `${name}: ${site.problem.message} [${site.problem.code}]` : [],
+    )
+    return table(
+      columns,
+      rows.sort((a, b) => compareText(a.name, b.name)),
+      { problems, warnings },
+    )
+  },
+})
+
+function stepTable(steps: readonly SwitchStep[], extras: Extras): TableOutput {
+  const columns = [
+    column('broker', 'BROKER'),
+    column('action', 'ACTION'),
+    column('address', 'ADDRESS'),
+    ...LAG_COLUMNS,
+  ]
+  return table(
+    columns,
+    steps.map(({ brokerName, lag, ...rest }) => ({
+      broker: brokerName,
+      ...rest,
+      ...lagCells(lag),
+    })),
+    extras,
+  )
+}
+
+function lossTexts(steps: readonly SwitchStep[]): string[] {
+  return steps
+    .filter(({ action }) => action === 'promote' || action === 'resume')
+    .map(
+      ({ brokerName, lastMessageAtMs }) =>
+        `${brokerName} takes over without the other site, and lacks anything newer: ${lastMessageText(lastMessageAtMs)}`,
+    )
+}
+
+/** Codes 106, 28, 26, and SWITCH_SITE. */
+export const standbySwitch: AdminCommand = command<
+  SwitchPlanOptions & { isDry?: boolean; wait: number }
+>({
+  name: null,
+  path: ['standby', 'switch'],
+  summary: 'Make the site of the given NameServers the primary',
+  options: [
+    {
+      flags: '--dry-run',
+      key: 'isDry',
+      help: 'only show the plan, and exit with 1 if it is blocked',
+    },
+    {
+      flags: '--accept-loss',
+      key: 'acceptsLoss',
+      help: 'also promote standbys that cannot reach their primary',
+    },
+    {
+      flags: '--ignore-settings',
+      key: 'ignoresSettings',
+      help: 'switch even if the sites differ in settings that the data depends on',
+    },
+    {
+      flags: '--wait <seconds>',
+      key: 'wait',
+      help: 'how long to wait for a standby to catch up',
+      type: 'int',
+      default: 120,
+    },
+    ...SITE_SELECTION,
+  ],
+  examples: [
+    'standby switch -n site-b:9876 --dry-run',
+    'standby switch -n site-b:9876 --accept-loss',
+  ],
+  async loss({ admin, preview }, options) {
+    if (options.isDry) return null
+    const plan = await admin.standby.plan(options)
+    requireUnblocked(plan)
+    await preview?.(stepTable(plan.steps, { warnings: plan.warnings }))
+    const effect = options.acceptsLoss
+      ? 'A standby that cannot reach its primary is promoted without the messages that it lacks'
+      : 'Writes pause briefly, and no message is lost'
+    const site = `The site at ${admin.transport.namesrvAddrs.join(';')} will be the primary`
+    return `${[site, effect, ...lossTexts(plan.steps)].join('. ')}.`
+  },
+  async run({ admin, progress, signal }, options) {
+    if (options.isDry) {
+      const { obstacles, steps, warnings } = await admin.standby.plan(options)
+      return {
+        ...stepTable(steps, { warnings: [...warnings, ...obstacles] }),
+        isNegative: obstacles.length > 0,
+      }
+    }
+    progress?.('switching')
+    const { problems, results, warnings } = await admin.standby.switch({
+      ...options,
+      waitMs: options.wait * 1000,
+      signal,
+    })
+    const losses = lossTexts(results)
+    const notes = [
+      problems.length > 0
+        ? 'the switch is incomplete: repeat the command'
+        : `this site is the primary: point applications at ${admin.transport.namesrvAddrs.join(';')}`,
+    ]
+    if (losses.length > 0)
+      notes.push('when the other site is back, run `apogee standby unreplicated`')
+    return stepTable(results, { problems, notes, warnings: [...warnings, ...losses] })
+  },
+})
+
+/** Codes 106, 28, and FORGET_STANDBY. */
+export const standbyForget: AdminCommand = command<SiteSelection>({
+  name: null,
+  path: ['standby', 'forget'],
+  summary: 'Stop expecting a site that is gone for good',
+  options: SITE_SELECTION,
+  examples: ['standby forget'],
+  damage: () => 'The brokers will no longer contact the other site, or report that it is missing.',
+  async run({ admin }, options) {
+    const { problems, results } = await admin.standby.forget(options)
+    const brokers = results.map(({ name }) => name)
+    return done(
+      `${countOf(brokers.length, 'broker')} forgot the other site`,
+      { brokers },
+      { problems },
+    )
+  },
+})

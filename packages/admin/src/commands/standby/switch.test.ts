@@ -1,0 +1,127 @@
+import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
+import { test } from 'node:test'
+import type { BrokerNode } from '@apogee/broker/testing'
+import { ApogeeRequestCode, ResponseCode } from '@apogee/protocol'
+import { RemotingClient } from '@apogee/remoting'
+import { TwoSites } from '../../testing/two-sites.ts'
+
+async function cells(world: TwoSites, verb: string, key: string, options = {}): Promise<string> {
+  return (await world.rows(`standby ${verb}`, options)).map((row) => String(row[key])).join()
+}
+
+function gauge({ broker }: BrokerNode, name: string): number | undefined {
+  return [...broker!.metrics()].find((one) => one.name === `apogee_standby_${name}`)?.value
+}
+
+test('a healthy standby site has no finding, and commands that need a master say where it is', async () => {
+  const world = await TwoSites.open('masters')
+  deepEqual([await world.findings(), await world.findings(world.first)], ['', ''])
+  equal(await cells(world, 'status', 'state'), 'connected,connected')
+  equal((await world.run('cluster list')).warnings, undefined)
+  await rejects(world.run('topic create', { topic: 'new' }), /standby site/)
+  for (const name of ['broker retire', 'broker members'])
+    await rejects(world.run(name, { brokerName: 'broker-1' }), /standby site/)
+  await rejects(world.run('standby forget'), /is a standby/)
+  await rejects(world.settle(world.first.standby.forget()), /connected standby/)
+  const checks = [
+    world.admin.maintenance.canStop('10.0.5.1:10911'),
+    world.first.maintenance.canStop('broker-1'),
+  ]
+  const risks = (await world.settle(Promise.all(checks))).flatMap((check) => check.risks)
+  deepEqual(
+    risks.map(({ risk }) => risk),
+    ['only-standby', 'last-copy', 'standby-source'],
+  )
+})
+
+test('a half-switched cluster is reported, and the same command finishes and reverses the switch', async () => {
+  const world = await TwoSites.open('masters')
+  match((await world.loss('standby switch'))!, /no message is lost/)
+  equal(await cells(world, 'switch', 'action', { isDry: true }), 'switch,switch')
+  equal(await cells(world, 'switch', 'action', { brokerName: 'broker-1' }), 'switch')
+  match(await world.findings(), /half switched/)
+  equal(await cells(world, 'switch', 'action', { acceptsLoss: true }), 'none,switch')
+  await world.send('orders', 1, { brokerName: 'broker-2' })
+  await world.pass(8000)
+  deepEqual([await world.findings(), await world.findings(world.first)], ['', ''])
+  deepEqual((await world.settle(world.first.standby.switch())).problems, [])
+  await world.sendFirst('back')
+})
+
+test('different data settings, or a remembered name without a standby, prevent every change', async () => {
+  const world = await TwoSites.open('masters')
+  world.standbys[1]!.values.messageDelayLevel = '1s 2s'
+  await world.boot(world.standbys[1]!)
+  await rejects(world.run('standby switch'), /nothing was switched.*broker-2 has messageDelayLevel/)
+  const dryRun = { isDry: true, ignoresSettings: true }
+  equal((await world.run('standby switch', dryRun)).isNegative, false)
+  await world.startBroker(3, { namesrvAddr: world.first.transport.namesrvAddrs[0]! })
+  match(await world.findings(world.first), /has no standby for broker-3/)
+  world.machine('10.0.0.3').kill()
+  await world.pass(1000)
+  await rejects(world.run('standby switch', { ignoresSettings: true }), /broker-3 has no standby/)
+  equal(await cells(world, 'status', 'role'), 'standby,standby')
+})
+
+test('a standby that is behind is retried within --wait, and never promoted with loss', async (t) => {
+  const world = await TwoSites.open('masters')
+  const invoke = Reflect.get(RemotingClient.prototype, 'invoke')
+  let refusals = 10
+  const behind: typeof invoke = async function (this: RemotingClient, address, request, timeoutMs) {
+    const isPlanned =
+      request.code === ApogeeRequestCode.SWITCH_SITE &&
+      request.fields?.get('acceptLoss') === 'false'
+    if (!isPlanned || refusals-- <= 0) return await invoke.call(this, address, request, timeoutMs)
+    return {
+      code: ResponseCode.SERVICE_NOT_AVAILABLE,
+      remark: '[STANDBY_BEHIND] by 1 GB',
+      fields: new Map(),
+      body: Buffer.alloc(0),
+    }
+  }
+  t.mock.method(RemotingClient.prototype, 'invoke', behind)
+  equal((await world.run('standby switch', { wait: '1', acceptsLoss: true })).problems?.length, 2)
+  equal(await cells(world, 'switch', 'action'), 'switch,switch')
+})
+
+test('both sites report a broken link with its cost, and a promotion then needs --accept-loss', async () => {
+  const world = await TwoSites.open('masters')
+  const ends = [world.primaries[0]!, world.standbys[0]!]
+  deepEqual(
+    ends.map((node) => gauge(node, 'connected')),
+    [1, 1],
+  )
+  await world.sendFirst('replicated')
+  await world.pass(2000)
+  await world.cutLink()
+  for (const id of ['a', 'b', 'c']) await world.sendFirst(id)
+  await world.pass(30_000)
+  deepEqual(
+    ends.map((node) => [gauge(node, 'connected'), gauge(node, 'lag_messages')]),
+    [
+      [0, 3],
+      [0, undefined],
+    ],
+  )
+  ok(ends.every((node) => gauge(node, 'lag_seconds')! > 25))
+  match(await world.findings(world.first), /disconnected and .* 3 messages behind/)
+  match(await world.findings(), /is a standby that is disconnected/)
+  await rejects(world.run('standby switch'), /last message is from \d{4}-.*--accept-loss/)
+  const { warnings } = await world.run('standby switch', { acceptsLoss: true })
+  match(warnings!.join(), /still running at 10.0.0.1.*last message is from/)
+  await world.run('standby forget')
+  equal(await world.findings(), '')
+})
+
+test('a site that has just gone silent is replaced within 10 s', async () => {
+  const world = await TwoSites.open('raft')
+  const { clock, network } = world.world
+  network.partition(
+    [...world.primaries.map(({ host }) => host), '10.0.1.2'],
+    ['10.0.5.1', '10.0.1.1', '10.0.2.1'],
+  )
+  const startMs = clock.monotonicMs()
+  equal(await cells(world, 'switch', 'action', { acceptsLoss: true }), 'promote')
+  const tookMs = clock.monotonicMs() - startMs
+  ok(tookMs < 10_000, `${tookMs} ms`)
+})

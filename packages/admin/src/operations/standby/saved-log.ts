@@ -1,0 +1,124 @@
+import {
+  ApogeeRequestCode,
+  type SavedTail,
+  SavedTailList,
+  SavedTailsRequestHeader,
+  SavedTailsResponseHeader,
+} from '@apogee/protocol'
+import { type AdminTransport, headerOf, invalidAnswer } from '../../transport/admin-transport.ts'
+import { type Problem, tryEach } from '../answers.ts'
+import { type FoundMessage, foundMessages } from '../message/found-message.ts'
+
+const REQUEST = { code: ApogeeRequestCode.SAVED_TAILS, header: SavedTailsRequestHeader }
+
+type Tail = SavedTail & { readonly address: string }
+
+interface Cursor {
+  readonly tail: Tail
+  nextOffset: number
+  /** The unread records of the current page, last first. */
+  page: FoundMessage[]
+}
+
+/** The saved log ranges of one broker name. Replicas have overlapping copies, which are read as one log. */
+export class SavedLog {
+  readonly brokerName: string
+  /** The brokers whose files could not be listed. */
+  readonly problems: readonly Problem[]
+  /** The unreadable bytes that the latest pass has met, by broker and file. */
+  readonly damage: Map<string, number> = new Map()
+  private readonly transport: AdminTransport
+  private readonly tails: readonly Tail[]
+
+  static async open(
+    transport: AdminTransport,
+    brokerName: string,
+    addresses: readonly string[],
+  ): Promise<SavedLog> {
+    const { problems, results } = await tryEach(
+      [...new Set(addresses)],
+      String,
+      async (address) => {
+        const { tails } = await transport.callBody(
+          address,
+          { ...REQUEST, values: {} },
+          SavedTailList,
+        )
+        return tails.map((tail) => ({ ...tail, address }))
+      },
+    )
+    return new SavedLog(transport, brokerName, results.flat(), problems)
+  }
+
+  private constructor(
+    transport: AdminTransport,
+    brokerName: string,
+    tails: readonly Tail[],
+    problems: readonly Problem[],
+  ) {
+    this.transport = transport
+    this.brokerName = brokerName
+    this.tails = tails
+    this.problems = problems
+  }
+
+  /** Yields each record once, in log order, unless any of its copies is resolved. Holds one page of each file. */
+  async *records(signal?: AbortSignal): AsyncGenerator<FoundMessage> {
+    this.damage.clear()
+    const open = this.tails.filter(({ end, resolvedTo }) => resolvedTo < end)
+    const cursors = this.tails.map((tail): Cursor => {
+      // A replica that was down during a resend does not know its progress.
+      const isAhead = open.some(
+        (other) => other.resolvedTo < tail.resolvedTo && other.end > tail.from,
+      )
+      return { tail, nextOffset: isAhead ? tail.from : tail.resolvedTo, page: [] }
+    })
+    while (!signal?.aborted) {
+      for (const cursor of cursors) await this.fill(cursor)
+      const [first] = cursors.flatMap(({ page }) => page.at(-1) ?? []).sort(byPlace)
+      if (first === undefined) return
+      const copies = cursors.filter(
+        ({ page }) => page.length > 0 && byPlace(page.at(-1)!, first) === 0,
+      )
+      for (const { page } of copies) page.pop()
+      if (copies.every(({ tail }) => tail.resolvedTo <= first.physicalOffset)) yield first
+    }
+  }
+
+  /** Stores on every broker that the records below `offset` need no more attention. */
+  async resolveBelow(offset: number): Promise<void> {
+    for (const tail of this.tails) {
+      const resolvedTo = Math.min(offset, tail.end)
+      if (resolvedTo <= tail.resolvedTo) continue
+      await this.transport.call(tail.address, {
+        ...REQUEST,
+        values: { file: tail.file, resolvedTo },
+      })
+      tail.resolvedTo = resolvedTo
+    }
+  }
+
+  private async fill(cursor: Cursor): Promise<void> {
+    const { address, end, file } = cursor.tail
+    while (cursor.page.length === 0 && cursor.nextOffset < end) {
+      const response = await this.transport.call(address, {
+        ...REQUEST,
+        values: { file, offset: cursor.nextOffset },
+      })
+      const { damagedBytes, nextOffset } = headerOf(SavedTailsResponseHeader, response, address)
+      if (nextOffset <= cursor.nextOffset)
+        throw invalidAnswer(address, 'nextOffset does not advance')
+      const place = `diverged/${file} on ${address}`
+      if (damagedBytes > 0) this.damage.set(place, (this.damage.get(place) ?? 0) + damagedBytes)
+      cursor.nextOffset = nextOffset
+      cursor.page = foundMessages(response.body, address, this.brokerName, {
+        isQueued: true,
+      }).reverse()
+    }
+  }
+}
+
+/** After several switches, different records can have the same offset. */
+function byPlace(a: FoundMessage, b: FoundMessage): number {
+  return a.physicalOffset - b.physicalOffset || a.storeMs - b.storeMs
+}
