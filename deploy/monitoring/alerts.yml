@@ -48,7 +48,11 @@ groups:
           runbook: docs/operating/recovery.md
 
       - alert: ApogeeServerNotReady
-        expr: apogee_ready == 0
+        # A witness has no leader while its site is the standby.
+        expr: >-
+          apogee_ready == 0 unless on (namespace, job, installation, instance) (
+            apogee_raft_witness_mark_bytes and on (namespace, job, installation, cluster, node_id) apogee_broker_is_standby == 1
+          )
         for: 15m
         labels:
           severity: warning
@@ -215,7 +219,9 @@ groups:
         expr: >-
           time() - max by (namespace, job, installation, cluster, node_id) (max_over_time(apogee_backup_last_success_timestamp_seconds[2d]))
             > 26 * 3600
-          and on (namespace, job, installation, cluster, node_id) apogee_broker_is_master
+          and on (namespace, job, installation, cluster, node_id) (
+            apogee_broker_is_master unless on (namespace, job, installation, instance) apogee_broker_is_standby == 1
+          )
         for: 5m
         labels:
           severity: warning
@@ -282,7 +288,7 @@ groups:
           runbook: docs/operating/clusters.md#members
 
       - alert: ApogeeSlaveNotFollowing
-        expr: apogee_replication_following == 0
+        expr: apogee_replication_following == 0 unless on (namespace, job, installation, instance) apogee_broker_is_standby == 1
         for: 10m
         labels:
           severity: warning
@@ -310,6 +316,26 @@ groups:
           summary: "The slave {{ $labels.slave }} of {{ $labels.node_id }} is not in sync with its master."
           description: "Run `apogee cluster replicas` to see the replication lag. Check the slave's disk and the network."
           runbook: docs/operating/clusters.md#asynchronous-slaves
+
+      - alert: ApogeeStandbyDisconnected
+        expr: min by (namespace, job, installation, cluster, node_id) (apogee_standby_connected) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A standby of {{ $labels.node_id }} in {{ $labels.cluster }} is not replicating."
+          description: "Run `apogee doctor` at both sites. If the standby site was removed, run `apogee standby forget`."
+          runbook: docs/operating/monitoring.md#standby-site
+
+      - alert: ApogeeStandbyBehind
+        expr: min by (namespace, job, installation, cluster, node_id) (apogee_standby_lag_seconds) > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Losing the primary site would lose the last {{ $value | humanizeDuration }} of messages on {{ $labels.node_id }}."
+          description: "Run `apogee standby status` for the number of messages. Check the link between the sites and the standby's disk."
+          runbook: docs/operating/monitoring.md#standby-site
 
   - name: apogee-consumers
     rules:

@@ -21,6 +21,8 @@ const ONLY_IN_PROMTOOL = [
   'ApogeeRaftMembersCut',
   'ApogeeRaftSingleCopy',
   'ApogeeScrubOverdue',
+  'ApogeeStandbyBehind',
+  'ApogeeStandbyDisconnected',
   'ApogeeTableChanged',
 ]
 

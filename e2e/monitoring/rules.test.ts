@@ -153,6 +153,15 @@ const FAULTS: Readonly<Record<string, readonly Series[]>> = {
     { [of('apogee_storage_slows_sends')]: then(0, 1) },
     { [of('apogee_storage_slows_sends')]: '1 1 1 0 '.repeat(23).trim() },
   ],
+  ApogeeStandbyBehind: [{ [of('apogee_standby_lag_seconds')]: then(0.1, 90) }],
+  ApogeeStandbyDisconnected: [
+    { [of('apogee_standby_connected')]: then(1, 0) },
+    {
+      [`apogee_broker_is_standby{${SLAVE}}`]: always(1),
+      [`apogee_standby_connected{${SLAVE}}`]: then(1, 0),
+      [`apogee_replication_following{${SLAVE}}`]: then(1, 0),
+    },
+  ],
   ApogeeLinkSlowsSends: [{ [SLOW_LINK]: then(0, 1) }],
   ApogeeRaftNoLeader: [{ [of('apogee_raft_has_leader')]: then(1, 0) }],
   ApogeeRaftQuorumAtRisk: [
@@ -196,6 +205,20 @@ const HARMLESS: Readonly<Record<string, Series>> = {
     [of('apogee_raft_single_copy')]: briefly(0, 1),
     [of('apogee_raft_has_leader')]: '1x60 0 1x28',
     [of('apogee_raft_voters_in_sync')]: briefly(3, 2),
+  },
+  'a witness at a standby site': {
+    [READY]: always(0),
+    [of('apogee_raft_witness_mark_bytes')]: always(9),
+    [`apogee_broker_is_standby{${FOLLOWER}}`]: always(1),
+  },
+  'a restart of a standby': {
+    [of('apogee_standby_connected')]: briefly(1, 0),
+    [of('apogee_standby_lag_seconds')]: briefly(0.1, 170),
+  },
+  'a former primary that is no longer backed up': {
+    [BACKED_UP]: always(-30 * 3600),
+    [of('apogee_broker_is_standby')]: always(1),
+    [`apogee_broker_is_standby{${FOLLOWER}}`]: always(1),
   },
   'a NameServer that has just started': {
     [`apogee_namesrv_broker_has_master{job="mq",instance="second",${NAME}}`]: then(1, 0),

@@ -53,6 +53,7 @@ alert: ApogeeBackupMissing
 expr: >-
   group by (namespace, job, installation, cluster, node_id) (last_over_time(apogee_broker_is_master[10m]))
   unless on (cluster, node_id) last_over_time(apogee_backup_last_success_timestamp_seconds[2d])
+  unless on (cluster, node_id) last_over_time(apogee_broker_is_standby[10m]) == 1
 for: {{ last . }}s
 labels:
   severity: warning

@@ -46,3 +46,14 @@ test("the API returns each broker's scrub and damage", async () => {
   deepEqual(damage?.unrepaired, [{ ...place, isLost: true, lostMessages: 2, messages }])
   deepEqual([scrub?.state, scrub?.isOverdue], ['off', false])
 })
+
+test('the API returns the role and lag of a standby', async () => {
+  const lag = { ms: 1500, messages: 12, isEstimate: false }
+  const runtime = new Map([['siteStatus', JSON.stringify({ role: 'standby', lag })]])
+  const results = [
+    { clusterName: 'c', brokerName: 'a', brokerId: 1_000_000, address: 'a:2', runtime },
+  ]
+  const admin = { cluster: { status: async () => ({ results, problems: [] }) } }
+  const [view] = (await replicaViews(admin as unknown as Admin)).results
+  deepEqual([view!.role, view!.serves, view!.site?.lag], ['STANDBY', [], lag])
+})

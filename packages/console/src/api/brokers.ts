@@ -13,6 +13,7 @@ import {
   runtimeNumber,
   runtimeRate,
   scrubOf,
+  siteOf,
   softwareOf,
   witnessStates,
 } from '@apogee/admin'
@@ -45,6 +46,7 @@ export async function replicaViews(
     const { runtime } = statuses.results[index]!
     const damage = damageOf(runtime)
     const load = loadOf(runtime)
+    const site = siteOf(runtime)
     const cuts = raftCuts(runtime)
     return {
       ...replica,
@@ -59,6 +61,7 @@ export async function replicaViews(
       damage: damage === 'malformed' ? null : damage,
       ...(load !== null && load !== 'malformed' && { load }),
       ...(cuts !== null && { cuts }),
+      ...(site !== null && { site }),
     }
   })
   // A leader that has just stepped down is registered under two ids.

@@ -1,6 +1,12 @@
 // The results of the API that differ from those of `admin`, or that `admin` does not have.
 import type { Check, FoundMessage, RaftCuts, ReplicaStatus, ScrubState } from '@apogee/admin'
-import { type DamageSummary, type LoadSummary, MessageConst, sentTopicOf } from '@apogee/protocol'
+import {
+  type DamageSummary,
+  type LoadSummary,
+  MessageConst,
+  type SiteStatus,
+  sentTopicOf,
+} from '@apogee/protocol'
 
 export interface SessionView {
   /** Whether the cluster has access control. */
@@ -62,6 +68,8 @@ export interface ReplicaView extends Omit<ReplicaStatus, 'raftRole'> {
   readonly lastContact?: LastContact
   /** Present for a Raft leader whose members cannot all reach each other. */
   readonly cuts?: RaftCuts
+  /** Present for a broker that knows another site. */
+  readonly site?: SiteStatus
 }
 
 /** The last contact of the running members of a Raft group with one that is down. */

@@ -1,4 +1,4 @@
-/** The texts about the load on disks and links, and about cuts between Raft members. */
+/** The texts about the load on disks and links, cuts between Raft members, and standby sites. */
 export const chineseHealth = {
   'Disk load': '磁盘负载',
   'Link load': '链路负载',
@@ -23,6 +23,14 @@ export const chineseHealth = {
   'Sends wait for this link. Add bandwidth, or reduce the traffic.':
     '发送需要等待此链路。请增加带宽或减少流量。',
   'Sends do not wait for this replica.': '发送无需等待此副本。',
+  Standby: '灾备节点',
+  'Standby site': '灾备站点',
+  'Other site': '另一站点',
+  'Standby lag': '灾备延迟',
+  '{seconds} s': '{seconds} 秒',
+  'Unreplicated messages': '未复制的消息',
+  'The master is at the primary site': 'Master 位于主站点',
+  '{name} reports a problem between the sites': '{name} 报告站点之间存在问题',
   'Members cannot reach each other': '成员之间无法互相连接',
   '{from} and {to} cannot reach each other.': '{from} 与 {to} 无法互相连接。',
   '{from} cannot connect to {to}.': '{from} 无法连接到 {to}。',

@@ -10,6 +10,7 @@ import { Badge, Card, Facts, Page, Tabs } from '../parts/frame.tsx'
 import { DamageNotices, scrubFacts } from '../parts/integrity.tsx'
 import { LoadNotices, loadFacts } from '../parts/load.tsx'
 import { Await, Sentence } from '../parts/notices.tsx'
+import { StandbyNotice, standbyFacts } from '../parts/standby.tsx'
 import { Disk, Figure, Time } from '../parts/values.tsx'
 import { Servers } from './servers.tsx'
 
@@ -86,16 +87,16 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
     if (from && to && from !== to)
       setFailovers([{ atMs: Date.now(), from, to }, ...failovers].slice(0, FAILOVERS_MAX))
   }, [head?.name])
-  const shape = (
-    <Badge>
-      {t(isRaft ? 'Raft group' : others.length > 0 ? 'Master and slaves' : 'Single master')}
-    </Badge>
-  )
+  const topology = isRaft ? 'Raft group' : others.length > 0 ? 'Master and slaves' : 'Single master'
+  const isStandby = members.every(({ role }) => role === 'STANDBY')
+  const shape = <Badge>{t(isStandby ? 'Standby site' : topology)}</Badge>
   return (
     <Card title={name} actions={shape}>
       <div class="picture">
         {head ? (
           <Node replica={head} isHead />
+        ) : isStandby ? (
+          <div class="node plain missing">{t('The master is at the primary site')}</div>
         ) : (
           <div class="node bad missing">
             {t(
@@ -120,6 +121,9 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
         )}
       </div>
       {head && <CutNotice leader={head} />}
+      {members.map((one) => (
+        <StandbyNotice key={one.name} replica={one} />
+      ))}
       {[head, ...others].map((one) => one && <DamageNotices key={one.name} replica={one} />)}
       {[head, ...others].map((one) => one && <LoadNotices key={one.name} replica={one} />)}
       <div role="log">
@@ -135,11 +139,12 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
 
 function Link({
   hasHead,
-  replica: { inSync, isUp, lagBytes, raftRole },
+  replica: { inSync, isUp, lagBytes, raftRole, site },
 }: {
   replica: Replica
   hasHead: boolean
 }) {
+  if (site?.source) return <div class="link" />
   if (!isUp || !hasHead) return <div class="link broken" />
   if (raftRole === 'witness') return <div class="link" />
   return (
@@ -152,6 +157,13 @@ function Link({
   )
 }
 
+function roleOf({ brokerId, isUp, raftRole, role }: Replica): Text {
+  if (!isUp) return 'Unreachable'
+  if (raftRole !== null) return ROLES[raftRole]
+  if (role === 'STANDBY') return 'Standby'
+  return brokerId === 0 ? 'Master' : 'Slave'
+}
+
 function Node({
   canLead,
   isHead,
@@ -161,16 +173,8 @@ function Node({
   isHead?: boolean
   canLead?: boolean
 }) {
-  const { address, brokerId, diskUsed, isUp, name, problem, raftRole, sendTps, software, term } =
-    replica
+  const { address, diskUsed, isUp, name, problem, raftRole, sendTps, software, term } = replica
   const { lastContact } = replica
-  const role = !isUp
-    ? 'Unreachable'
-    : raftRole !== null
-      ? ROLES[raftRole]
-      : brokerId === 0
-        ? 'Master'
-        : 'Slave'
   const uptimeMs = replica.startedAtMs && Math.max(0, Date.now() - replica.startedAtMs)
   const isServing = isUp && raftRole !== 'witness'
   const tone = !isUp ? 'bad' : isHead ? 'info' : 'plain'
@@ -178,7 +182,7 @@ function Node({
     <div class={`node ${tone}`}>
       <div class="node-head">
         <h3>{name}</h3>
-        <Badge tone={tone}>{t(role)}</Badge>
+        <Badge tone={tone}>{t(roleOf(replica))}</Badge>
       </div>
       <p class="muted">{[address || lastContact?.address, software].filter(Boolean).join(' · ')}</p>
       {raftRole === 'witness' && <p>{t('A witness votes, but stores no messages.')}</p>}
@@ -190,6 +194,7 @@ function Node({
               ? [[t('Sent per second'), <Figure key="rate" value={sendTps} />] as const]
               : []),
             [t('Disk'), <Disk key="disk" used={diskUsed} />],
+            ...standbyFacts(replica),
             ...loadFacts(replica),
             ...scrubFacts(replica),
             [t('Uptime'), <Figure key="uptime" value={uptimeMs} format={formatSpan} />],

@@ -37,6 +37,7 @@ const CHECK_TITLES: Readonly<Record<string, Text>> = {
   settings: 'Settings',
   versions: 'Version',
   replication: 'Replication',
+  standby: 'Standby site',
   tls: 'Encryption',
 }
 const GROUPS_SHOWN = 5
