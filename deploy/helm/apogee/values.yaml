@@ -20,6 +20,13 @@ confirmShape: ""
 # brokerClusterName of all brokers.
 clusterName: DefaultCluster
 
+# A second site is another release with the same clusterName, number of masters or groups, and access Secret.
+standby:
+  # At the standby site: the primary's NameServers, as host:port separated by semicolons. Keep it after a switch.
+  of: ""
+  # At both sites: the networks or host names from which the other site's brokers connect.
+  peers: []
+
 image:
   repository: apogee
   # The default is the chart's appVersion.
@@ -95,6 +102,9 @@ readinessPeriodSeconds: 2
 
 # Time allowed for in-flight requests at shutdown. The termination grace period is derived from it.
 shutdownTimeoutSeconds: 30
+
+# How long a stopping broker that has replicas waits for `apogee cluster can-stop`. It then stops anyway. 0 skips the check.
+stopCheckSeconds: 0
 
 # How long a hook waits for the cluster. This plus clientRouteSeconds must be less than Helm's --timeout (default 5m).
 hookTimeoutSeconds: 240

@@ -25,8 +25,22 @@
 {{- $_ = set $keys "dLegerWitnesses" "n2" -}}
 {{- $_ = set $keys "haAllowedPeers" (print $keys.haAllowedPeers "," (include "apogee.host" (list . "witnesses"))) -}}
 {{- end -}}
+{{- with (.Values.standby).peers -}}
+{{- if ($.Values.broker.config).haAllowedPeers }}{{ fail "broker.config.haAllowedPeers would replace standby.peers. Move its entries there." }}{{ end -}}
+{{- $_ = set $keys "haAllowedPeers" (prepend . $keys.haAllowedPeers | join ",") -}}
+{{- end -}}
+{{- with (.Values.standby).of }}{{ include "apogee.checkStandby" $ }}{{ $_ = set $keys "standbyOf" . }}{{ end -}}
 {{- if eq .Values.mode "raft" }}{{ $_ = set $keys "enableDLegerCommitLog" true }}{{ end -}}
 {{- include "apogee.properties" (mergeOverwrite $keys (omit (include "apogee.consoleKeys" . | fromJson) "consoleHosts") .Values.broker.config) | trim -}}
+{{- end -}}
+
+{{- define "apogee.checkStandby" -}}
+{{- $v := .Values -}}
+{{- if not $v.standby.peers }}{{ fail "standby.of requires standby.peers, so that the other site can replicate from this one after a switch." }}{{ end -}}
+{{- if and $v.accessControl.enabled (not $v.accessControl.existingSecret) -}}
+{{- fail "standby.of requires accessControl.existingSecret, with a copy of the primary's Secret." -}}
+{{- end -}}
+{{- if ($v.witness).enabled }}{{ fail "standby.of cannot be used with witness.enabled, because a witness is not ready without a leader." }}{{ end -}}
 {{- end -}}
 
 {{- define "apogee.namesrvConf" -}}

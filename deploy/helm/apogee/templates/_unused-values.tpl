@@ -32,6 +32,9 @@ enabled=false has no effect, except as the condition of a parent chart.
 {{- if and $v.grpc.service.loadBalancerSourceRanges (eq $v.grpc.service.type "ClusterIP") }}
 grpc.service.loadBalancerSourceRanges has no effect on a ClusterIP Service, which every pod can reach.
 {{- end }}
+{{- if and $v.stopCheckSeconds (eq (int (include "apogee.shape" . | fromJson).size) 1) }}
+stopCheckSeconds has no effect on brokers without replicas.
+{{- end }}
 {{- if and $v.tls.mutual (eq $v.tls.mode "permissive") }}
 tls.mutual has no effect on plaintext clients, which tls.mode=permissive accepts.
 {{- end }}

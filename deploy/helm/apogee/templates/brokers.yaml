@@ -4,12 +4,21 @@
 {{- $linger := and $hasSuccessor (gt (int .Values.clientRouteSeconds) 0) | ternary (add .Values.clientRouteSeconds 2) 0 }}
 {{- /* On SIGUSR2 a broker transfers the leadership and leaves the routes, but it still serves and replicates. */}}
 {{- $preStop := list "sh" "-c" (print "kill -USR2 1 && sleep " $linger) }}
+{{- if and .Values.stopCheckSeconds (gt (int $shape.size) 1) }}
+{{- /* Without Raft, these risks can be part of the topology, so waiting would not end them. */}}
+{{- $allowed := eq $shape.mode "raft" | ternary "" " --allow last-master,sync-replicas,standby-source,only-standby" }}
+{{- $check := printf `sh /etc/apogee/admin cluster can-stop "$POD_NAME.$BROKERS_DOMAIN:10911" --wait %d%s` (int .Values.stopCheckSeconds) $allowed }}
+{{- $preStop = list "sh" "-c" (empty $linger | ternary $check (print $check "; " (last $preStop))) }}
+{{- /* The last check can wait for several request timeouts. */}}
+{{- $linger = add $linger .Values.stopCheckSeconds 20 }}
+{{- end }}
 {{- range include "apogee.brokerSets" . | fromJsonArray }}
 {{- $ports := dict "remoting" 10911 "grpc" 8081 }}
 {{- $env := list (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.name"))) }}
 {{- $plain := dict "BROKERS_DOMAIN" (include "apogee.host" (list $ "brokers")) }}
 {{- if .group }}
 {{- $_ := set $ports "raft" 40911 }}
+{{- if ($.Values.standby).peers }}{{ $_ = set $ports "replication" 10912 }}{{ end }}
 {{- $_ = set $plain "RAFT_GROUP" .group }}
 {{- $_ = set $ports "client" 10915 }}
 {{- /* These keys are variables, because an earlier image would refuse to start with them in its file. */}}
