@@ -17,9 +17,9 @@ function demoOf(page: string, block: RegExp): string {
 }
 
 /** Runs a demo on free ports, and returns its output. */
-async function runDemo(t: TestContext, block: RegExp): Promise<string> {
-  const demo = demoOf('README.md', block)
-  equal(demoOf('README.zh-CN.md', block), demo)
+async function runDemo(t: TestContext, block: RegExp, page = 'README.md'): Promise<string> {
+  const demo = demoOf(page, block)
+  if (page === 'README.md') equal(demoOf('README.zh-CN.md', block), demo)
   const cwd = temporaryFolder('readme-demo')
   const example = join('examples', 'failover')
   cpSync(join(rootFolder, example), join(cwd, example), { recursive: true })
@@ -32,6 +32,7 @@ async function runDemo(t: TestContext, block: RegExp): Promise<string> {
   const base = Number(await basePort())
   const script = demo
     .replaceAll(/\b(?:20000|8080)\b/g, (port) => String(port === '8080' ? base + 90 : base))
+    .replace(':20050', `:${base + 50}`)
     // The Java client writes its logs below the home directory.
     .replace('java -cp', 'java -Duser.home="$PWD" -cp')
   return await mustRun(shell(script))
@@ -42,6 +43,12 @@ test('the README demo kills the leader, and every send succeeds', async (t) => {
   match(output, /killed.*SEND_OK/s)
   match(output, /leader +running/)
   match(output, /^ *150$/m)
+})
+
+test('the standby demo loses a site and switches back with every message', async (t) => {
+  const output = await runDemo(t, CLI_DEMO, 'examples/README.md')
+  match(output, /standby +connected.*killed.*broker-a +promote.*broker-a +switch/s)
+  match(output, /^101$/m)
 })
 
 test('the README demo with Java kills the leader behind a proxy, and every message arrives', async (t) => {

@@ -2,11 +2,12 @@ import type { AccessValues } from '@apogee/access'
 import { ApogeeError, type Logger, silentLogger } from '@apogee/base'
 import type { BrokerConfigValues, BrokerServices } from '@apogee/broker'
 import type { Credentials } from '@apogee/client'
-import { asPromise, type Env, type Listener } from '@apogee/env'
+import type { Env } from '@apogee/env'
 import { accessValuesOf } from '../config/access-settings.ts'
 import { nodeNameOf } from '../node-names.ts'
 import { DeclaredUsers } from './declared-users.ts'
 import { type ClusterFaults, PlannedFaults } from './faults/cluster-faults.ts'
+import { freePorts } from './free-ports.ts'
 import { caughtUp } from './inspect/caught-up.ts'
 import {
   MESSAGES_MAX,
@@ -22,7 +23,7 @@ import {
   type QueueProgress,
   topicProgress,
 } from './inspect/progress.ts'
-import { type Replication, replicationOf } from './inspect/replication.ts'
+import { areStandbysCurrent, type Replication, replicationOf } from './inspect/replication.ts'
 import { type ClusterClock, ClusterMachine } from './machine/cluster-machine.ts'
 import { EmbeddedProcess } from './machine/embedded-process.ts'
 import { BrokerNode, type BrokerNodeDeps, type ClusterBroker } from './nodes/broker-node.ts'
@@ -35,7 +36,7 @@ import type {
   ClusterSettings,
   ClusterTopicOptions,
 } from './options/cluster-options.ts'
-import { type BrokerFacts, brokerConfig, invalid } from './options/settings.ts'
+import { type BrokerFacts, brokerConfig, invalid, standbySettings } from './options/settings.ts'
 import { type WaitOptions, waitFor } from './wait-for.ts'
 
 /** Creates topics in a running cluster. */
@@ -75,6 +76,11 @@ export interface Cluster {
   readonly witnesses: readonly ClusterNode[]
   /** The NameServers as nodes, which a test can kill, stop, pause and restart. */
   readonly nameserverNodes: readonly ClusterNode[]
+  /**
+   * With the `standby` option, the second site, also after `admin.standby.switch()` has made it the primary. It has its own
+   * nodes and faults, and closes with this cluster.
+   */
+  readonly standby: Cluster | null
   /** Creates topics while the cluster runs. */
   readonly topics: ClusterTopics
   /** Injects faults: dropped, delayed and rejected requests, disconnects, partitions and replication lag. */
@@ -114,7 +120,8 @@ export interface Cluster {
   /**
    * Waits until every slave is in sync and has all messages and topics of its master. Does not wait for a slave that is
    * down, or whose master is down. Consumer offsets are replicated separately and can lag by 100 ms, or 1 s of the
-   * cluster's time with `time: 'virtual'`. Rejects with CLUSTER_WAIT_TIMEOUT.
+   * cluster's time with `time: 'virtual'`. Also waits for running standbys at the other site. Rejects with
+   * CLUSTER_WAIT_TIMEOUT.
    */
   inSync(options?: WaitOptions): Promise<void>
   /**
@@ -123,6 +130,10 @@ export interface Cluster {
    * `cause`.
    */
   waitFor<T>(predicate: () => T | Promise<T>, options?: WaitOptions): Promise<NonNullable<T>>
+  /** Kills all NameServers, brokers and witnesses at once, like the loss of a site. `standby` keeps running. */
+  kill(): Promise<void>
+  /** Starts the nodes that are down, with their ports and data. Rejects with the same codes as `startCluster`. */
+  revive(): Promise<void>
   /**
    * Closes all connections, stops brokers and NameServers, and closes their stores. A second call waits for the first.
    * Rejects with BROKER_STOP_INCOMPLETE when a broker could not flush all data; the cluster is still closed.
@@ -140,6 +151,10 @@ export class EmbeddedCluster implements Cluster {
   readonly faults: PlannedFaults
   readonly clock: ClusterClock
   readonly env: Env
+  standby: EmbeddedCluster | null = null
+  private otherSite: EmbeddedCluster | null = null
+  /** With two sites, by node name. A broker opens this port only in some roles, which would shift its other ports. */
+  private readonly haPorts = new Map<string, number>()
   private readonly settings: ClusterSettings
   private readonly machine: ClusterMachine
   private readonly outside: EmbeddedProcess
@@ -199,16 +214,40 @@ export class EmbeddedCluster implements Cluster {
   async start(): Promise<void> {
     try {
       await Promise.all(this.nameserverNodes.map((node) => node.start()))
+      const haPorts = await freePorts(this.env.net, this.settings.standby ? this.brokers.length : 0)
+      for (const [at, port] of haPorts.entries()) this.haPorts.set(this.brokers[at]!.name, port)
       if (this.settings.mode === 'raft') await this.startGroups()
       else await this.startPairs()
       const tables = this.nodes.flatMap(({ server }) => server?.access?.table ?? [])
       this.users.declare(tables, () => this.env.clock.wallMs())
       await this.ready()
       await this.grpcNode?.start()
+      if (this.settings.standby && this.otherSite === null) await this.startStandby()
     } catch (error) {
       await this.close()
       throw error
     }
+  }
+
+  private async startStandby(): Promise<void> {
+    const standby = new EmbeddedCluster(standbySettings(this.settings, () => this.nameservers))
+    this.standby = this.otherSite = standby
+    standby.otherSite = this
+    await standby.start()
+    await this.inSync({ timeoutMs: REGISTERED_MS })
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.kill()))
+  }
+
+  async revive(): Promise<void> {
+    if (this.closing !== null) throw new ApogeeError('CLUSTER_CLOSED', 'the cluster is closed')
+    for (const nodes of [this.nameserverNodes, [...this.brokers, ...this.witnesses]]) {
+      const down = nodes.filter(({ isRebooting, isRunning }) => !isRunning && !isRebooting)
+      await Promise.all(down.map((node) => node.start()))
+    }
+    await this.ready()
   }
 
   private async startPairs(): Promise<void> {
@@ -227,7 +266,8 @@ export class EmbeddedCluster implements Cluster {
     }
     await Promise.all([...this.brokers, ...this.witnesses].map((node) => node.start()))
     const what = 'a leader in each Raft group'
-    await waitFor(() => this.masters.length === groups, { what, timeoutMs: REGISTERED_MS })
+    const isServed = (one: BrokerNode): boolean => one.isStandby || this.masterOf(one) !== undefined
+    await waitFor(() => this.brokers.every(isServed), { what, timeoutMs: REGISTERED_MS })
     await Promise.all(this.masters.map((broker) => broker.createTopics(this.declaredTopics)))
   }
 
@@ -272,7 +312,11 @@ export class EmbeddedCluster implements Cluster {
 
   async inSync(options: WaitOptions = {}): Promise<void> {
     const what = 'a fully caught-up, in-sync slave'
-    await this.waitFor(() => this.slaves.every((slave) => this.hasEverything(slave)), {
+    const brokers = [...this.brokers, ...(this.otherSite?.brokers ?? [])]
+    const isInSync = (): boolean =>
+      this.slaves.every((slave) => this.hasEverything(slave)) &&
+      (this.otherSite === null || areStandbysCurrent(brokers))
+    await this.waitFor(isInSync, {
       what,
       ...options,
     })
@@ -307,7 +351,8 @@ export class EmbeddedCluster implements Cluster {
   /** Whether a Raft group can elect a master: a majority runs, including a member that is not stale. */
   private mayElect(index: number): boolean {
     const brokers = this.brokers.filter((one) => one.index === index)
-    if (brokers.every((one) => !one.isRunning || one.isPaused || one.isStale)) return false
+    if (brokers.every((one) => !one.isRunning || one.isPaused || one.isStale || one.isStandby))
+      return false
     const group = [...brokers, ...this.witnesses.slice(index, index + 1)]
     return (
       group.filter(({ isPaused, isRunning }) => isRunning && !isPaused).length * 2 > group.length
@@ -342,7 +387,9 @@ export class EmbeddedCluster implements Cluster {
     await Promise.all(this.nodes.map((node) => node.resume()))
     await this.grpcNode?.stop()
     // Stop the brokers before the NameServers: a broker that unregisters from a dead NameServer runs into a time-out.
-    const stops: PromiseSettledResult<void>[] = []
+    const stops: PromiseSettledResult<void>[] = await Promise.allSettled(
+      this.standby ? [this.standby.close()] : [],
+    )
     for (const nodes of [this.brokers, this.witnesses, this.nameserverNodes]) {
       stops.push(...(await Promise.allSettled(nodes.map((node) => node.stop({ graceMs: 0 })))))
       await Promise.all(nodes.map((node) => node.kill()))
@@ -443,7 +490,12 @@ export class EmbeddedCluster implements Cluster {
       config: () => {
         const namesrvAddr = this.nameservers.join(';')
         const peerPorts = this.peerPorts[place.index] ?? []
-        return brokerConfig(this.settings, place, { namesrvAddr, storePathRootDir, peerPorts })
+        return brokerConfig(this.settings, place, {
+          namesrvAddr,
+          storePathRootDir,
+          peerPorts,
+          haListenPort: this.haPorts.get(name),
+        })
       },
     }
   }
@@ -459,7 +511,8 @@ export class EmbeddedCluster implements Cluster {
 
   private nodeDeps(node: string): NodeDeps {
     const { machine, settings } = this
-    const log = settings.logger === null ? silentLogger : named(settings.logger, node)
+    const label = settings.standbyOf ? `standby/${node}` : node
+    const log = settings.logger === null ? silentLogger : named(settings.logger, label)
     const { faults, users } = this
     return { machine, disk: machine.disk(), faults, log, users, ready: () => this.ready() }
   }
@@ -489,24 +542,6 @@ function brokerPlaces(settings: ClusterSettings): [brokerName: string, place: Br
 function placeholders({ slaves, witness }: ClusterSettings): BrokerFacts {
   const peerPorts = Array.from({ length: slaves + (witness ? 2 : 1) }, (_, i) => i + 1)
   return { namesrvAddr: '', storePathRootDir: '/', peerPorts }
-}
-
-/**
- * Finds ports of 127.0.0.1 that are free at this moment. Every broker of a Raft group has the ports of all members in
- * its configuration, so they must be known before any of the brokers listens.
- */
-async function freePorts(net: Env['net'], count: number): Promise<number[]> {
-  const listeners: Listener[] = []
-  const ports = await Promise.all(
-    Array.from({ length: count }, () =>
-      asPromise<number>((ready) => {
-        const options = { host: '127.0.0.1', port: 0 }
-        listeners.push(net.listen(options, (socket) => socket.destroy(), ready))
-      }),
-    ),
-  )
-  await Promise.all(listeners.map((one) => new Promise<void>((done) => one.close(done))))
-  return ports
 }
 
 /** Waits until the queues of these brokers contain everything that was acknowledged. Returns the brokers that run. */

@@ -19,6 +19,7 @@ import { clusterAdmin } from './cluster-admin.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { AddMasterFlags } from './cluster-flags.ts'
 import { type AddedMaster, readOptions, saveOptions } from './cluster-options.ts'
+import { isAtSecondSite } from './cluster-plan.ts'
 import { chooseMaster, writeMaster } from './master-files.ts'
 import type { NodeProcess } from './node-process.ts'
 import { stopNodes } from './stages.ts'
@@ -49,6 +50,12 @@ export async function addMaster(
     }
     if (unfinished !== undefined) throw unfinishedError(unfinished, 'was interrupted')
   }
+  if (before.some(isAtSecondSite))
+    throw new ClusterError(
+      'CLUSTER_OPTION_INVALID',
+      'add-master does not support a cluster with --standby',
+      { hint: 'create a new cluster with --masters' },
+    )
   checkOwner(before)
   const nodes = before.map(({ node }) => node)
   const master = unfinished ?? (await chooseMaster(dir, nodes, name))

@@ -2,7 +2,7 @@ import { readConfFile } from '../../config/conf-file.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterStartFlags } from './cluster-flags.ts'
 import { readOptions } from './cluster-options.ts'
-import { EACH_CORE, modeNamed } from './cluster-plan.ts'
+import { EACH_CORE, isAtSecondSite, modeNamed } from './cluster-plan.ts'
 import { modeOf, type NodeFolder, portOf } from './node-folders.ts'
 
 /**
@@ -31,7 +31,8 @@ export function checkFits(
   )
 }
 
-function differences(nodes: readonly NodeFolder[], flags: ClusterStartFlags): string[] {
+function differences(all: readonly NodeFolder[], flags: ClusterStartFlags): string[] {
+  const nodes = all.filter((node) => !isAtSecondSite(node))
   const { basePort, mode, set } = flags
   const brokers = nodes.filter((node) => node.kind === 'broker')
   const copies = brokers.filter(({ isWitness }) => !isWitness).length
@@ -51,6 +52,8 @@ function differences(nodes: readonly NodeFolder[], flags: ClusterStartFlags): st
   if (flags.masters !== EACH_CORE) check('masters', flags.masters, masters)
   check('slaves', flags.slaves, (copies - masters) / Math.max(1, masters))
   if (flags.witness && copies === brokers.length) wrong.push('--witness, but the cluster has none')
+  if (flags.standby && nodes.length === all.length)
+    wrong.push('--standby, but the cluster has none')
   check('nameservers', flags.nameservers, nodes.filter(({ kind }) => kind === 'namesrv').length)
   check('base-port', basePort, firstPort(nodes))
   const elsewhere = nodes.find(

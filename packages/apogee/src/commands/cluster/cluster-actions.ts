@@ -20,6 +20,7 @@ import {
   CLUSTER_MODES,
   clusterShape,
   EACH_CORE,
+  isAtSecondSite,
   mastersForCores,
   planNodes,
   portsOf,
@@ -27,7 +28,7 @@ import {
 } from './cluster-plan.ts'
 import { checkNewProxy, clientAddressOf, configureProxy, proxyPortOn } from './cluster-proxy.ts'
 import { type ClusterStatus, clusterStatus, statusTable } from './cluster-status.ts'
-import { findNode, findRunningNode } from './find-node.ts'
+import { findNode, findRunningNode, findRunningNodes } from './find-node.ts'
 import { nearbyClustersHint } from './nearby-clusters.ts'
 import {
   isWildcard,
@@ -154,7 +155,7 @@ async function announceCluster(
   const nodes = processes.map(({ node }) => node)
   const addresses = await addressesOf(dir, processes)
   const nameservers = processes.flatMap(({ address, node }) =>
-    node.kind === 'namesrv' ? address : [],
+    node.kind === 'namesrv' && !isAtSecondSite(node) ? address : [],
   )
   const notes = secured === null ? [] : startContext(io.environment, secured, nameservers, log)
   clusterContextTls(io, dir, hasNewTls, log)
@@ -233,17 +234,24 @@ async function addressesOf(
   processes: readonly NodeProcess[],
 ): Promise<{ what: string; address: string }[]> {
   const brokers = processes.filter(({ node }) => node.kind === 'broker')
-  const { nodes: members } = await clusterStatus(brokers.filter(({ node }) => isMember(node)))
+  const second = processes.filter(isAtSecondSite)
+  const { nodes: members } = await clusterStatus(
+    brokers.filter(({ node }) => second.length > 0 || isMember(node)),
+  )
   const roleOf = ({ name, node }: NodeProcess): string => {
-    if (node.kind === 'broker' && !isMember(node)) return node.brokerRole
-    return members.find((one) => one.node === name)?.raftRole ?? ''
+    const status = members.find((one) => one.node === name)
+    if (status?.role === 'STANDBY') return status.role
+    return status?.raftRole ?? (node.kind === 'broker' && !isMember(node) ? node.brokerRole : '')
   }
-  const grpc = brokers.flatMap(({ grpcAddress }) => grpcAddress ?? [])
+  const grpc = brokers
+    .filter((one) => !isAtSecondSite(one))
+    .flatMap(({ grpcAddress }) => grpcAddress ?? [])
   const http = processes.flatMap(({ httpAddress }) => httpAddress ?? [])
   const proxies = processes.filter(({ node }) => node.kind === 'proxy')
   return [
     ...proxies.map((one) => ({ what: one.label, address: clientAddressOf(one) })),
-    { what: 'namesrv', address: namesrvAddr(processes) },
+    { what: 'namesrv', address: namesrvAddr(processes.filter((one) => !isAtSecondSite(one))) },
+    ...(second.length === 0 ? [] : [{ what: 'site-2.namesrv', address: namesrvAddr(second) }]),
     ...brokers.map((one) => ({
       what: one.label,
       address: `${one.address} ${roleOf(one)}`.trimEnd(),
@@ -277,7 +285,12 @@ export async function startNode(
   signal: AbortSignal,
 ): Promise<number> {
   const { mode, masters, nameservers, slaves, host, basePort, set, witness } = flags
-  const others = [flags.proxyPort, flags.proxyAddress, ...Object.values(rememberedOf(flags))]
+  const others = [
+    flags.standby,
+    flags.proxyPort,
+    flags.proxyAddress,
+    ...Object.values(rememberedOf(flags)),
+  ]
   const shaped = [mode, masters, nameservers, slaves, host, basePort, witness, ...others].some(
     (one) => one !== undefined,
   )
@@ -347,7 +360,7 @@ export async function stopCluster(
   flags: ClusterFlags,
 ): Promise<number> {
   const all = allNodes(io, flags)
-  const processes = name === null ? all : [await findRunningNode(all, name)]
+  const processes = name === null ? all : await findRunningNodes(all, name)
   const running = processes.filter(({ pid }) => pid !== null)
   await stopNodes(processes)
   const what = running.map((one) => one.label).join(', ')
@@ -356,9 +369,9 @@ export async function stopCluster(
 }
 
 export async function killNode(io: CliIo, name: string, flags: ClusterFlags): Promise<number> {
-  const node = await findRunningNode(allNodes(io, flags), name)
-  await node.kill()
-  await io.out.write(`${node.label} is killed\n`)
+  const nodes = await findRunningNodes(allNodes(io, flags), name)
+  await Promise.all(nodes.map((node) => node.kill()))
+  for (const node of nodes) await io.out.write(`${node.label} is killed\n`)
   return ExitCode.OK
 }
 

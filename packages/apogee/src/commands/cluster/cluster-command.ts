@@ -91,6 +91,7 @@ An existing cluster in the directory starts with its current configuration.`,
       )}
 Nodes are named namesrv-1, broker-a (a master), broker-a/1 (its first slave),
 broker-a/n0 (a Raft member) and proxy. Their directory names work too.
+With --standby, kill and stop also accept a whole site: site-1 or site-2.
 `,
     )
     .action((node: string | undefined, flags: ClusterStartFlags) =>
@@ -122,6 +123,10 @@ function addShape(start: Command): void {
       count(0, SLAVES_MAX),
     )
     .option('--witness', 'add a witness to each Raft group; --slaves then defaults to 1')
+    .option(
+      '--standby',
+      'add a second site, site-2, with a NameServer and a standby of each master',
+    )
     .option(
       '--nameservers <number>',
       'number of NameServers in a new cluster (default: 1)',

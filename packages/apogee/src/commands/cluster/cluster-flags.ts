@@ -36,6 +36,7 @@ export interface ClusterStartFlags extends ClusterFlags, RememberedFlags {
   readonly masters?: MasterCount
   readonly slaves?: number
   readonly witness?: boolean
+  readonly standby?: boolean
   readonly nameservers?: number
   readonly host?: string
   readonly basePort?: number

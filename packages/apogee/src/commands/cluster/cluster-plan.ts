@@ -40,6 +40,7 @@ export interface ClusterShape {
   readonly masters: number
   /** Slaves of each master. In a Raft group, the brokers besides the leader. */
   readonly slaves: number
+  readonly standby?: boolean
   readonly witness?: boolean
   readonly nameservers: number
 }
@@ -85,6 +86,7 @@ export function clusterShape(
     readonly slaves?: number
     readonly witness?: boolean
     readonly nameservers?: number
+    readonly standby?: boolean
   },
 ): ClusterShape {
   const known = CLUSTER_MODES.find((one) => one === modeNamed(mode))
@@ -103,6 +105,7 @@ export function clusterShape(
     masters: masters === EACH_CORE ? mastersForCores() : masters,
     slaves,
     ...(witness && { witness }),
+    ...(counts.standby && { standby: true }),
     nameservers,
   }
 }
@@ -115,6 +118,8 @@ function wrong(message: string): ClusterError {
 export const GRPC_OFFSET = 2
 /** Ports of a broker, relative to its main port: the fast port, the main port, and those for replication and gRPC. */
 const BROKER_PORTS = [-2, 0, 1, GRPC_OFFSET] as const
+/** The port at which a Raft member serves standbys, because its usual replication port is its Raft port. */
+export const STANDBY_OFFSET = -1
 export const BROKER_STEP = 10
 /** HTTP port of a broker, relative to its main port. NameServers take the free ports behind it, as many as this count. */
 const HTTP_OFFSET = 3
@@ -172,7 +177,25 @@ export function planNodes(shape: ClusterShape, base: PortBase): PlannedNode[] {
     nodes.push(...brokers)
     port += brokers.length * BROKER_STEP
   }
-  return nodes
+  return shape.standby ? [...nodes, ...planSecondSite(masters, port)] : nodes
+}
+
+/** The names of the nodes that `--standby` adds start with this. */
+const SECOND_SITE = 'site-2.'
+
+export function isAtSecondSite({ name }: { readonly name: string }): boolean {
+  return name.startsWith(SECOND_SITE)
+}
+
+function planSecondSite(masters: number, port: number): PlannedNode[] {
+  const nodes: PlannedNode[] = [
+    { kind: 'namesrv', name: 'namesrv', port, httpPort: port + HTTP_OFFSET },
+  ]
+  for (let at = 0; at < masters; at++)
+    nodes.push(
+      ...planMaster({ mode: 'single', slaves: 0 }, brokerNameOf(at), port + (at + 1) * BROKER_STEP),
+    )
+  return nodes.map((node) => ({ ...node, name: SECOND_SITE + node.name }))
 }
 
 /** Plans one master followed by its slaves, or one Raft group. */
@@ -204,9 +227,8 @@ function roleOf(mode: ClusterMode, brokerId: number): BrokerRoleName {
 
 /** Returns every port that the nodes need. */
 export function portsOf(nodes: readonly PlannedNode[]): number[] {
+  const offsets = nodes.some(isAtSecondSite) ? [...BROKER_PORTS, STANDBY_OFFSET] : BROKER_PORTS
   return nodes.flatMap(({ httpPort, kind, port }) =>
-    kind === 'namesrv'
-      ? [port, httpPort]
-      : [...BROKER_PORTS.map((offset) => port + offset), httpPort],
+    kind === 'namesrv' ? [port, httpPort] : [...offsets.map((offset) => port + offset), httpPort],
   )
 }

@@ -2,6 +2,7 @@
 import { parseAddress } from '@apogee/remoting'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterStartFlags } from './cluster-flags.ts'
+import { isAtSecondSite } from './cluster-plan.ts'
 import { type JsonObject, readJsonFile, writeJsonFile } from './json-file.ts'
 import { defaultProxyHost, LOOPBACK, type NodeFolder, portOf, proxyConfIn } from './node-folders.ts'
 import { NodeProcess } from './node-process.ts'
@@ -9,7 +10,7 @@ import { freePort } from './port-search.ts'
 
 type ProxyFlags = Pick<ClusterStartFlags, 'host' | 'proxyAddress' | 'proxyPort'>
 
-/** The proxy's HTTP port, relative to the main port of the first broker. The plan leaves this port free. */
+/** The proxy's HTTP port, relative to the main port of the first broker or of the second site. The plan leaves it free. */
 const HTTP_OFFSET = -1
 
 /** Checks the options of a proxy that does not exist yet. Throws CLUSTER_OPTION_INVALID. */
@@ -35,7 +36,7 @@ export async function configureProxy(
   if (proxy !== undefined) return await updateProxy(proxy, flags)
   checkNewProxy(flags)
   if (flags.proxyPort === undefined) return
-  const nameservers = nodes.filter(({ kind }) => kind === 'namesrv')
+  const nameservers = nodes.filter((node) => node.kind === 'namesrv' && !isAtSecondSite(node))
   const clusterHost = nameservers[0]?.host ?? LOOPBACK
   // Without a bindAddress, the proxy in a container accepts connections to its published port.
   const hasHost = flags.host !== undefined || clusterHost !== LOOPBACK
@@ -84,7 +85,7 @@ export async function proxyPortOn(host: string, requested: number): Promise<numb
 }
 
 async function httpPortOf(nodes: readonly NodeFolder[], proxyPort: number): Promise<number> {
-  const broker = nodes.find(({ kind }) => kind === 'broker')
+  const broker = nodes.find(isAtSecondSite) ?? nodes.find(({ kind }) => kind === 'broker')
   const port = broker === undefined ? 0 : portOf(broker.address) + HTTP_OFFSET
   if (port <= 0 || port === proxyPort) return 0
   return (await freePort(port, LOOPBACK)) ?? 0

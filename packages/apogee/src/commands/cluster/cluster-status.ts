@@ -6,16 +6,20 @@ import {
   type RaftRole,
   type Row,
   raftRoleOf,
+  siteOf,
   type TableOutput,
   witnessStates,
 } from '@apogee/admin'
 import { HARuntimeInfo, KVTable, RequestCode } from '@apogee/protocol'
 import { clusterAdmin } from './cluster-admin.ts'
+import { isAtSecondSite } from './cluster-plan.ts'
 import type { BrokerFolder } from './node-folders.ts'
 import type { NodeProcess, NodeState } from './node-process.ts'
 
 /** Time limit for an answer. The nodes run on this machine, so a slower one hangs. */
 const TIMEOUT_MS = 2000
+/** A standby with less lag is shown as in sync. */
+const STANDBY_LAG_MS = 2000
 
 /** Status of one node, which is one item of the JSON output (docs/cli/cluster.schema.json). */
 export interface NodeStatus {
@@ -23,7 +27,7 @@ export interface NodeStatus {
   readonly node: string
   /** Name under which commands show the node. */
   readonly name: string
-  /** `NAMESRV`, `PROXY`, or the brokerRole; `LEADER`, `FOLLOWER` or `WITNESS` in a Raft group. */
+  /** `NAMESRV`, `PROXY`, `STANDBY`, or the brokerRole; `LEADER`, `FOLLOWER` or `WITNESS` in a Raft group. */
   readonly role: string
   /** Null outside Raft groups, and for a member that did not answer. */
   readonly raftRole: RaftRole | 'witness' | null
@@ -69,6 +73,16 @@ interface Known {
 
 /** Asks all nodes that run. A node that does not answer becomes a problem in the result, and does not reject. */
 export async function clusterStatus(processes: readonly NodeProcess[]): Promise<ClusterStatus> {
+  const sites = await Promise.all(
+    [...Map.groupBy(processes, isAtSecondSite).values()].map(siteStatus),
+  )
+  return {
+    nodes: sites.flatMap(({ nodes }) => nodes),
+    problems: sites.flatMap(({ problems }) => problems),
+  }
+}
+
+async function siteStatus(processes: readonly NodeProcess[]): Promise<ClusterStatus> {
   const running = processes.filter(({ state }) => state === 'running')
   const nameservers = running.filter(({ node }) => node.kind === 'namesrv')
   const brokers = running.filter(({ node }) => node.kind === 'broker' && !node.isWitness)
@@ -137,11 +151,29 @@ function statusOf(one: NodeProcess, known: Known): NodeStatus {
     return { ...common, ...NOTHING_SAID, role: 'WITNESS', raftRole: 'witness', inSync, serves: [] }
   }
   const said = known.said.get(name) ?? null
+  const site = siteOf(said?.runtime ?? null)
+  if (site?.role === 'standby') {
+    const inSync = site.source !== null && site.lag !== null && site.lag.ms < STANDBY_LAG_MS
+    return {
+      ...common,
+      ...NOTHING_SAID,
+      role: 'STANDBY',
+      raftRole: null,
+      offset: site.logEnd,
+      inSync,
+      serves: [],
+    }
+  }
   const isLeading = isLeader(node, said)
   const replication = isLeading ? NO_SLAVE : replicationOf(node, said, known)
   return {
     ...common,
-    role: node.brokerRole === 'DLEDGER' ? (isLeading ? 'LEADER' : 'FOLLOWER') : node.brokerRole,
+    role:
+      node.brokerRole === 'DLEDGER' || said?.runtime.has('raftRole')
+        ? isLeading
+          ? 'LEADER'
+          : 'FOLLOWER'
+        : node.brokerRole,
     raftRole: raftRoleOf(said?.runtime ?? null, node.memberId),
     offset: said?.offset ?? null,
     term: said?.term ?? null,

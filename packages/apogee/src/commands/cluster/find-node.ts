@@ -1,6 +1,7 @@
 // Finds the node that a word on the command line means: by one of its names, or by its role in a Raft group.
 import { didYouMean } from '../../cli/did-you-mean.ts'
 import { ClusterError } from './cluster-error.ts'
+import { isAtSecondSite } from './cluster-plan.ts'
 import { clusterStatus, type NodeStatus } from './cluster-status.ts'
 import type { NodeProcess } from './node-process.ts'
 
@@ -19,6 +20,7 @@ const VERBS = [
   'add-master',
   'list',
   'replicas',
+  'can-stop',
 ]
 /** Matches `leader`, `follower` and `broker-b/leader`. */
 const ROLE = /^(?:(.+)\/)?(leader|follower|witness)$/
@@ -76,6 +78,18 @@ export async function findRunningNode(
       hint: 'an election takes a moment, and needs a quorum of the members',
     },
   )
+}
+
+/** Like `findRunningNode`, but in a cluster with a standby, `site-1` and `site-2` select all nodes of that site. */
+export async function findRunningNodes(
+  processes: readonly NodeProcess[],
+  word: string,
+): Promise<NodeProcess[]> {
+  if (!/^site-[12]$/.test(word) || !processes.some(isAtSecondSite))
+    return [await findRunningNode(processes, word)]
+  const site = processes.filter((one) => isAtSecondSite(one) === (word === 'site-2'))
+  const running = site.filter(({ pid }) => pid !== null)
+  return running.length > 0 ? running : site
 }
 
 /** Returns the first node with this role in the newest term: a deposed leader may not know of its successor yet. */

@@ -16,8 +16,10 @@ import {
   type BrokerRoleName,
   type ClusterMode,
   GRPC_OFFSET,
+  isAtSecondSite,
   type PlannedBroker,
   type PlannedNode,
+  STANDBY_OFFSET,
 } from './cluster-plan.ts'
 import { readJsonFile } from './json-file.ts'
 
@@ -59,7 +61,7 @@ export type NodeFolder = NamesrvFolder | BrokerFolder | ProxyFolder
 
 /** Returns the name under which commands show a node. */
 export function nodeLabel(node: NodeFolder): string {
-  if (node.kind !== 'broker') return node.name
+  if (node.kind !== 'broker' || isAtSecondSite(node)) return node.name
   const { brokerId, brokerName, memberId, name } = node
   // A slave that was promoted by hand keeps the name of its folder, because the old master has the same label.
   if (memberId === null && name !== nodeNameOf(brokerName, brokerId)) return name
@@ -183,6 +185,7 @@ function readNode(
 }
 
 function byPlace(a: NodeFolder, b: NodeFolder): number {
+  if (isAtSecondSite(a) !== isAtSecondSite(b)) return isAtSecondSite(a) ? 1 : -1
   if (a.kind !== b.kind) return KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind)
   if (a.kind !== 'broker' || b.kind !== 'broker') return a.name < b.name ? -1 : 1
   // The shorter name is first, so that broker-aa follows broker-z.
@@ -193,7 +196,9 @@ function byPlace(a: NodeFolder, b: NodeFolder): number {
 
 /** Tells which mode the nodes of a folder form. */
 export function modeOf(nodes: readonly NodeFolder[]): ClusterMode {
-  const brokers = nodes.filter((node) => node.kind === 'broker')
+  const brokers = nodes
+    .filter((node) => node.kind === 'broker')
+    .filter((node) => !isAtSecondSite(node))
   if (brokers.some(({ brokerRole }) => brokerRole === 'DLEDGER')) return 'raft'
   if (brokers.some(({ brokerRole }) => brokerRole === 'SLAVE')) {
     const isSync = brokers.some(({ brokerRole }) => brokerRole === 'SYNC_MASTER')
@@ -209,13 +214,18 @@ export function writeNodes(
   settings: readonly { readonly key: string; readonly value: string }[],
   host: string = LOOPBACK,
 ): void {
-  const namesrvAddr = nodes
-    .filter(({ kind }) => kind === 'namesrv')
-    .map(({ port }) => `${reachedAt(host)}:${port}`)
-    .join(';')
+  const namesrvAddr = (isSecond: boolean): string =>
+    nodes
+      .filter((node) => node.kind === 'namesrv' && isAtSecondSite(node) === isSecond)
+      .map(({ port }) => `${reachedAt(host)}:${port}`)
+      .join(';')
   for (const node of nodes) {
     if (node.kind === 'broker') {
-      const ofBrokers = [{ key: 'namesrvAddr', value: namesrvAddr }, ...settings]
+      const ofBrokers = [
+        { key: 'namesrvAddr', value: namesrvAddr(isAtSecondSite(node)) },
+        ...settings,
+      ]
+      if (isAtSecondSite(node)) ofBrokers.push({ key: 'standbyOf', value: namesrvAddr(false) })
       writeBroker(dir, node, { nodes, settings: ofBrokers, host })
     } else {
       const folder = join(dir, node.name)
@@ -282,7 +292,9 @@ function brokerConf(
     ...about,
     `# Also used: ${port - 2} for the VIP channel, and ports for replication, gRPC clients and metrics.`,
     `listenPort = ${port}`,
-    `haListenPort = ${port + 1}`,
+    ...(about.some((line) => line.startsWith('haListenPort'))
+      ? []
+      : [`haListenPort = ${port + 1}`]),
     `grpcServerPort = ${port + GRPC_OFFSET}`,
     `httpPort = ${node.httpPort}`,
     `bindAddress = ${host}`,
@@ -295,7 +307,9 @@ function brokerConf(
   return lines([...usual.filter((line) => !chosen.has(line.split(' = ')[0]!)), ...chosen.values()])
 }
 
-function whoIs({ brokerId, brokerName, brokerRole }: PlannedBroker): string {
+function whoIs({ brokerId, brokerName, brokerRole, name }: PlannedBroker): string {
+  if (isAtSecondSite({ name }))
+    return `The standby of ${brokerName}, with the role that a switch gives it.`
   if (brokerRole === 'DLEDGER') return `A member of the Raft group ${brokerName}.`
   return brokerId === 0 ? 'A master.' : `Slave ${brokerId} of ${brokerName}.`
 }
@@ -309,11 +323,11 @@ function roleLines(node: PlannedBroker, nodes: readonly PlannedNode[], host: str
       `brokerId = ${brokerId}`,
       `brokerRole = ${brokerRole}`,
       'flushDiskType = ASYNC_FLUSH',
-      ...(hasSlaves ? replicationLines(host) : []),
+      ...(hasSlaves || nodes.some(isAtSecondSite) ? replicationLines(host) : []),
     ]
   }
   const peers = nodes.flatMap((one) =>
-    one.kind === 'broker' && one.brokerName === brokerName
+    one.kind === 'broker' && one.brokerName === brokerName && !isAtSecondSite(one)
       ? [`n${one.brokerId}-${reachedAt(host)}:${one.port + 1}`]
       : [],
   )
@@ -324,6 +338,9 @@ function roleLines(node: PlannedBroker, nodes: readonly PlannedNode[], host: str
     `dLegerPeers = ${peers.join(';')}`,
     ...(witness === undefined ? [] : [`dLegerWitnesses = n${witness.brokerId}`]),
     `dLegerSelfId = n${brokerId}`,
+    ...(nodes.some(isAtSecondSite)
+      ? [`haListenPort = ${node.port + STANDBY_OFFSET}`, ...replicationLines(host)]
+      : []),
   ]
 }
 

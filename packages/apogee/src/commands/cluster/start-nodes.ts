@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import { throwIfInterrupted } from '../../cli/session.ts'
 import { ClusterError } from './cluster-error.ts'
+import { isAtSecondSite } from './cluster-plan.ts'
 import { clusterStatus } from './cluster-status.ts'
 import type { NodeProcess } from './node-process.ts'
 import { START_STAGES, stopNodes } from './stages.ts'
@@ -98,7 +99,8 @@ export async function slavesInSync(
 ): Promise<string[]> {
   const slaves = processes.filter(
     ({ node }) =>
-      node.kind === 'broker' && (node.brokerRole === 'SLAVE' || node.brokerRole === 'DLEDGER'),
+      node.kind === 'broker' &&
+      (node.brokerRole === 'SLAVE' || node.brokerRole === 'DLEDGER' || isAtSecondSite(node)),
   )
   const endMs = performance.now() + IN_SYNC_LIMIT_MS
   let behind = slaves.map(({ label }) => label)

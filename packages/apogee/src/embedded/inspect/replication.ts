@@ -77,3 +77,21 @@ export function replicationOf(master: BrokerNode, slaves: readonly BrokerNode[])
     }),
   }
 }
+
+/** Whether each running standby has the log and topics of its running master. `brokers` are those of both sites. */
+export function areStandbysCurrent(brokers: readonly BrokerNode[]): boolean {
+  return brokers.every((node) => {
+    const master = brokers.find(
+      (one) => one.index === node.index && one.isRunning && one.role === 'master',
+    )?.services
+    const own = node.services?.site.status()
+    if (!own || !master) return !node.isRebooting
+    const source = master.site.status()
+    if (own.switchedAtMs !== source?.switchedAtMs) return false
+    if (own.role === 'primary') return true
+    const isKnown = source.standbys.some(
+      ({ address, isConnected }) => isConnected && address === node.address,
+    )
+    return isKnown && own.source !== null && own.logEnd >= source.logEnd && node.hasTopicsOf(master)
+  })
+}

@@ -27,7 +27,7 @@ export interface ClusterBroker extends ClusterNode {
    * master regardless of its id.
    */
   readonly brokerId: number
-  /** Whether the broker is a master or a slave. In mode `'raft'` elections change it. */
+  /** Whether the broker is a master or a slave. In mode `'raft'` elections change it. A standby is a slave. */
   readonly role: 'master' | 'slave'
 }
 
@@ -60,7 +60,12 @@ export class BrokerNode
     this.index = place.index
   }
 
+  get isStandby(): boolean {
+    return this.services?.site.status()?.role === 'standby'
+  }
+
   get role(): 'master' | 'slave' {
+    if (this.isStandby) return 'slave'
     const isGroup = this.deps.peerPort() !== null
     const brokerId = isGroup ? this.services?.config.values.brokerId : this.brokerId
     return brokerId === 0 ? 'master' : 'slave'

@@ -104,6 +104,8 @@ export interface ClusterOptions {
   slaves?: number
   /** In mode `'raft'`, adds a witness to each group, which votes but stores no messages. `slaves` then defaults to 1. */
   witness?: boolean
+  /** Adds a second site, `cluster.standby`, with one NameServer and a standby of each master. Requires real time. */
+  standby?: boolean
   /** Number of NameServers, from 1 to 16. Default 1. */
   nameservers?: number
   /** Storage location of the nodes; see ClusterStore. Default `'memory'`. */
@@ -153,6 +155,9 @@ export interface ClusterSettings {
   /** Slaves of each master. */
   readonly slaves: number
   readonly witness: boolean
+  readonly standby: boolean
+  /** At the second site: returns the NameServers of the first. */
+  readonly standbyOf?: () => readonly string[]
   readonly nameservers: number
   readonly store: ClusterStore
   readonly config: (index: number, brokerId: number) => BrokerKeys

@@ -34,6 +34,7 @@ const OPTIONS = {
   masters: true,
   slaves: true,
   witness: true,
+  standby: true,
   nameservers: true,
   store: true,
   config: true,
@@ -98,8 +99,11 @@ export function clusterSettings(options: ClusterOptions): ClusterSettings {
   if (time === 'virtual' && shape.mode === 'raft') {
     throw invalid('time: virtual is not supported in raft mode')
   }
+  if (time === 'virtual' && options.standby)
+    throw invalid('time: virtual is not supported with a standby')
   return {
     ...shape,
+    standby: Boolean(options.standby),
     witness: Boolean(options.witness),
     nameservers,
     store: checkStore(options.store ?? 'memory'),
@@ -110,6 +114,24 @@ export function clusterSettings(options: ClusterOptions): ClusterSettings {
     time,
     grpc: options.grpc === true,
     logger: logger ?? null,
+  }
+}
+
+/** Derives the settings of the second site. A promoted standby is a single master, or a Raft group of one. */
+export function standbySettings(
+  first: ClusterSettings,
+  standbyOf: () => readonly string[],
+): ClusterSettings {
+  const { mode, store } = first
+  return {
+    ...first,
+    mode: mode === 'raft' ? mode : 'multi-master',
+    slaves: 0,
+    witness: false,
+    nameservers: 1,
+    topics: [],
+    store: typeof store === 'string' ? store : { folder: `${store.folder}/standby` },
+    standbyOf,
   }
 }
 
@@ -141,7 +163,7 @@ function shapeOf(options: ClusterOptions): Pick<ClusterSettings, 'mode' | 'maste
 export function brokerConfig(
   settings: ClusterSettings,
   { brokerId, index }: BrokerPlace,
-  { peerPorts, ...facts }: BrokerFacts,
+  { haListenPort = 0, peerPorts, ...facts }: BrokerFacts,
 ): BrokerConfig {
   const given = settings.config(index, brokerId)
   const own = Object.keys(given).find((key) => OWN_KEYS.has(key))
@@ -152,7 +174,8 @@ export function brokerConfig(
     ...roleKeys(settings.mode, brokerId, peerPorts),
     ...(settings.witness && { dLegerWitnesses: `n${settings.slaves + 1}` }),
     listenPort: 0,
-    haListenPort: 0,
+    haListenPort,
+    ...(settings.standbyOf && { standbyOf: settings.standbyOf().join(';') }),
     haMetadataIntervalMs: METADATA_MS[settings.time],
     ...(settings.time === 'virtual' ? PATIENT : {}),
     ...accessKeysOf(settings, given),
@@ -199,6 +222,7 @@ function checkAccess(values: BrokerConfigValues, settings: ClusterSettings): voi
 export interface BrokerFacts {
   readonly namesrvAddr: string
   readonly storePathRootDir: string
+  readonly haListenPort?: number | undefined
   /** Ports on which the members of a Raft group reach each other, by brokerId. Used only in mode `'raft'`. */
   readonly peerPorts: readonly number[]
 }
