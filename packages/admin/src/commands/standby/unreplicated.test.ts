@@ -188,3 +188,20 @@ test('damage is reported and skipped, other files are refused, and a dismissal e
   deepEqual(await delivered(world), [])
   doesNotMatch(await world.findings(), /saved records/)
 })
+
+test('messages that a standby saved after its primary was restored are resent without a switch', async () => {
+  const world = await TwoSites.open('masters')
+  const master = world.primaries[0]!
+  await world.sendFirst('kept')
+  await master.stop()
+  const backup = master.simHost.backUp()
+  await world.boot(master)
+  await world.sendFirst('lost')
+  await world.pass(1000)
+  master.kill()
+  master.simHost.restore(backup)
+  await world.boot(master)
+  await world.pass(10_000)
+  match(await world.findings(), /has saved records/)
+  deepEqual(await run(world, 'resend'), { rows: ['lost resent'], problems: '' })
+})

@@ -25,11 +25,11 @@ export async function examineStandby(
   nowMs: number,
 ): Promise<Check[]> {
   const brokers = statuses.map((one) => ({ ...one, site: siteOf(one.runtime) }))
-  const switched = Map.groupBy(
-    brokers.filter(({ site }) => site?.switchedAtMs),
+  const sets = Map.groupBy(
+    brokers.filter(({ site }) => site !== null),
     ({ brokerName }) => brokerName,
   )
-  const saved = await inParallel([...switched], ([name, set]) => checkSaved(transport, name, set))
+  const saved = await inParallel([...sets], ([name, set]) => checkSaved(transport, name, set))
   const own = brokers.flatMap((one) =>
     one.site === null
       ? []
@@ -151,7 +151,7 @@ async function checkSaved(
     if (await hasMessages(log)) {
       const hint =
         'list them with `apogee standby unreplicated`, then run `apogee standby resend`, with --dismiss if they are not needed'
-      return [warning(ID, name, 'has saved records that only the former primary site had', hint)]
+      return [warning(ID, name, 'has saved records that the current primary lacks', hint)]
     }
   } catch (error) {
     problems.push(problemOf(name, error))

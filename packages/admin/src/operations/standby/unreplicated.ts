@@ -62,7 +62,7 @@ export async function* walkUnreplicated(
   const all = sites.flatMap(({ brokers }) => brokers)
   for (const [name, brokers] of Map.groupBy(all, ({ brokerName }) => brokerName)) {
     const latestMs = Math.max(...brokers.map(({ site }) => site?.switchedAtMs ?? 0))
-    if (latestMs === 0 || options.signal?.aborted) continue
+    if (brokers.every(({ site }) => site === null) || options.signal?.aborted) continue
     const current = brokers.filter(({ site }) => site?.switchedAtMs === latestMs)
     const log = await SavedLog.open(
       transport,
