@@ -46,7 +46,7 @@ test('the README demo kills the leader, and every send succeeds', async (t) => {
 })
 
 test('the standby demo loses a site and switches back with every message', async (t) => {
-  const output = await runDemo(t, CLI_DEMO, 'examples/README.md')
+  const output = await runDemo(t, CLI_DEMO, 'docs/operating/standby.md')
   match(output, /standby +connected.*killed.*broker-a +promote.*broker-a +switch/s)
   match(output, /^101$/m)
 })
