@@ -323,6 +323,8 @@ function roleLines(node: PlannedBroker, nodes: readonly PlannedNode[], host: str
       `brokerId = ${brokerId}`,
       `brokerRole = ${brokerRole}`,
       'flushDiskType = ASYNC_FLUSH',
+      // Promoted to a Raft group, it also listens two ports higher, which must not be its HTTP port.
+      ...(isAtSecondSite(node) ? [`haListenPort = ${node.port + STANDBY_OFFSET}`] : []),
       ...(hasSlaves || nodes.some(isAtSecondSite) ? replicationLines(host) : []),
     ]
   }
