@@ -1,4 +1,5 @@
 // The phases in which a broker or its operator does the competing work.
+
 import {
   existsSync,
   globSync,
@@ -9,6 +10,7 @@ import {
   utimesSync,
 } from 'node:fs'
 import { basename, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MemoryVolume } from '../../e2e/faults/volume.ts'
 import { logRange, runtimeInfo, setBrokerConfig } from '../../e2e/harness/broker-facts.ts'
 import type { BrokerNode } from '../../e2e/harness/broker-node.ts'
@@ -28,6 +30,7 @@ const SCRUB_BYTES_PER_SECOND = 1e9
 const DELETE_EXPIRED_COMMITLOG = 329
 const FILE_BYTES = 2 ** 30
 const DELETED_FILES = 3
+const SETTLE_MS = 15_000
 const EXPIRED_AGE_MS = 100 * 3_600_000
 
 /** Returns the work of watching a byte count, until it reaches `end`. */
@@ -138,6 +141,8 @@ export async function retention(site: Site): Promise<Values> {
     await until('the log has files to delete', TIMEOUT_MS, hasFiles, { failFast: true })
   })
   await site.prepare()
+  // The device syncs slowly for some seconds after gigabytes of unthrottled writes, which is no effect of retention.
+  await sleep(SETTLE_MS)
   const files = logFiles(leader).slice(0, DELETED_FILES)
   const remaining = (): number => files.filter((file) => existsSync(file)).length
   const expireAll: Work = async (_site, signal) => {
