@@ -355,3 +355,11 @@ scenario(
     equal(await scene.send(master), 0)
   },
 )
+
+scenario('both sites name a replication port that cannot be opened', 'raft', async (scene) => {
+  for (const { node } of scene.a.processes)
+    Object.assign(node.values, { haListenPort: 40_911, dLegerClientPort: 40_913 })
+  await scene.start()
+  await scene.problem(scene.standby, 'STANDBY_PORT_FAILED')
+  match(statusOf(scene.a.master!)!.problem!.message, /port 40913/)
+})

@@ -68,6 +68,7 @@ export const BROKER_REPLICATION_ADVICE: Readonly<Record<string, string>> = {
   site_writes_stopped:
     'Expected during `apogee standby switch`. If nothing follows within 20 s, see [An interrupted switch](../operating/standby.md#an-interrupted-switch).',
   standby_order_config_failed: 'Check that all NameServers of the standby site are running.',
+  standby_port_failed: 'Free the port, or change `haListenPort` and restart the broker.',
   standby_reseed:
     "Watch `apogee standby status` until it has caught up. To tolerate longer outages, raise the primary's `fileReservedTime`.",
 }

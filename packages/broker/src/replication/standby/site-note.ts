@@ -19,6 +19,8 @@ export interface SiteNote extends Switch, Pick<SiteState, 'otherSites' | 'role'>
   readonly isSwitching: boolean
   /** The replication port of the primary's master; empty on every other broker. */
   readonly source: string
+  /** Why a master has no `source`; otherwise empty. */
+  readonly sourceFailure: string
   /** Rises with every election and promotion. */
   readonly stateVersion: number
   /** In a master's response to a standby. */
@@ -41,6 +43,7 @@ const MODEL: SiteNote = {
   isFollowing: false,
   isSwitching: false,
   source: '',
+  sourceFailure: '',
   stateVersion: 0,
 }
 

@@ -187,6 +187,7 @@ export class Site {
       isFollowing: Boolean(this.standby?.source),
       isSwitching: this.roles.isSwitching,
       source: this.source.address,
+      sourceFailure: this.source.isMaster ? (this.source.problem?.message ?? '') : '',
       stateVersion: topics.dataVersion.stateVersion,
     }
   }

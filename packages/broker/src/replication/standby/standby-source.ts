@@ -7,7 +7,6 @@ import { allowedNetworks } from '../../config/contradictions.ts'
 import { parseRaftPeers } from '../../config/raft-group.ts'
 import { replicationKeys } from '../../config/replication-keys.ts'
 import { haMasterOptions, storeNoteOf } from '../ha-options.ts'
-import { haPortFailure } from '../ha-services.ts'
 import { uncountedPart } from '../log-part.ts'
 import { replicationProof } from '../peer-trust.ts'
 import { ConfirmedLog } from './confirmed-log.ts'
@@ -112,8 +111,13 @@ export class StandbySource {
       })
       this.problem = null
     } catch (cause) {
-      const { code, message } = haPortFailure({ ...values, haListenPort: port }, cause as Error)
-      this.problem = { code, message }
+      const message = `cannot listen for standbys on port ${port}: ${(cause as Error).message}. Free the port, or change haListenPort`
+      this.problem = { code: 'STANDBY_PORT_FAILED', message }
+      this.limited.warn(
+        'standby_port_failed',
+        { code: 'STANDBY_PORT_FAILED', port, err: cause },
+        'The port for standbys could not be opened; they cannot replicate while this member leads',
+      )
       this.listener = null
     }
   }

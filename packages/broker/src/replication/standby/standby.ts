@@ -76,6 +76,14 @@ export class Standby {
   get problem(): SiteProblem | null {
     const { config, ha, siteFile, slave } = this.deps
     if (this.master === null) {
+      const blocked = this.peers.remote.find(
+        (peer) => this.peers.isReachable(peer) && peer.note!.sourceFailure !== '',
+      )
+      if (blocked !== undefined)
+        return {
+          code: 'STANDBY_PORT_FAILED',
+          message: `${blocked.address} ${blocked.note!.sourceFailure}`,
+        }
       const failures = this.peers.remote.flatMap(({ address, failure }) =>
         failure === '' ? [] : ` ${address}: ${failure}.`,
       )
