@@ -3,6 +3,7 @@
 //   PATTERN...    only these files, including their `[full]` tests
 //   --suite NAME  the default is `test`
 //   --run KIND    gate, full, timing or explore; the default is gate for unit tests, and otherwise full
+//   --verbose     list every test of `npm test`, not only the failures; the other suites always do
 //   --times       list the time of every unit test file, not only of the most expensive ones
 //   --coverage    run `test` and `slow`, and report the lines that ran, also in coverage/lcov.info
 import { spawnSync } from 'node:child_process'
@@ -18,6 +19,7 @@ import { groupFiles, writeModules } from './test/shared-processes.ts'
 import { SUITES, type Suite } from './test/suites.ts'
 
 const CACHE = resolve('node_modules/.cache')
+const QUIET_REPORTER = new URL('./test/quiet-reporter.ts', import.meta.url).href
 const TIMES_SHOWN = 5
 
 const { positionals: patterns, values: options } = parseArgs({
@@ -25,6 +27,7 @@ const { positionals: patterns, values: options } = parseArgs({
   options: {
     suite: { type: 'string', default: 'test' },
     run: { type: 'string' },
+    verbose: { type: 'boolean', default: false },
     times: { type: 'boolean', default: false },
     coverage: { type: 'boolean', default: false },
   },
@@ -92,7 +95,8 @@ if (suite.build !== undefined && run !== 'gate') {
 const cores = availableParallelism()
 // One process more than there are cores, because some tests mostly wait.
 const concurrency = run === 'timing' ? 1 : (suite.concurrency ?? cores + 1)
-const flags = ['--test', '--test-reporter=spec', `--test-concurrency=${concurrency}`]
+const reporter = suite.name === 'test' && !options.verbose ? QUIET_REPORTER : 'spec'
+const flags = ['--test', `--test-reporter=${reporter}`, `--test-concurrency=${concurrency}`]
 if (suite.isOneProcess === true) flags.push('--test-isolation=none')
 if (options.coverage) flags.push(...coverageFlags())
 if (suite.kind === 'unit' && run === 'gate' && patterns.length === 0) {

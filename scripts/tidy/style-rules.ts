@@ -141,7 +141,8 @@ export function checkLeftovers(checkout: Checkout): Finding[] {
       add('debug', lines, 'console output was left behind: use t.diagnostic')
     }
     if (isTest(path)) add('only-test', facts.narrowedTests, 'only: the other tests would not run')
-    if (!path.endsWith('.config.ts')) {
+    // Tools load their configuration, and Node a test reporter, only from a default export.
+    if (!path.endsWith('.config.ts') && path !== 'scripts/test/quiet-reporter.ts') {
       add('default-export', facts.defaultExports, 'export by name, so that one search finds it')
     }
   }
