@@ -7,6 +7,7 @@ import { everyday } from './everyday.ts'
 import { latencyChart } from './latency-chart.ts'
 import { outdatedPages } from './pages.ts'
 import { provenance } from './provenance.ts'
+import { readmeBlocks } from './readme.ts'
 import { readResults } from './results.ts'
 import { APPLICATIONS, sections } from './sections.ts'
 
@@ -36,6 +37,15 @@ test('a scenario without a result renders nothing', () => {
   equal(sections([], APPLICATIONS), '')
   equal(latencyChart([]), '')
   for (const [, text] of outdatedPages(ROOT, [latency])) doesNotMatch(text, /`send-async` \||NaN/)
+})
+
+test('the README table opens with the recommended failover, includes Kafka, and has no empty cell', () => {
+  for (const language of ['en', 'zh'] as const) {
+    const text = readmeBlocks(stored, language)['headlines']!
+    match(text.split('\n')[2]!, /recommended stable address|推荐的固定地址/)
+    match(text, /Kafka: \d/)
+    doesNotMatch(text, /\| +\|/)
+  }
 })
 
 test('a table shows the losses of a single round, and a failed candidate', () => {

@@ -4,7 +4,8 @@ import type { ScenarioResult } from '../report/result.ts'
 import { chart } from './chart.ts'
 import { latencyChart } from './latency-chart.ts'
 import { fillBlocks } from './markdown.ts'
-import { goalBlocks, performanceBlocks, readmeBlocks } from './tables.ts'
+import { readmeBlocks } from './readme.ts'
+import { goalBlocks, performanceBlocks } from './tables.ts'
 
 type Render = (results: readonly ScenarioResult[], text: string) => string
 

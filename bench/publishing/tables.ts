@@ -9,12 +9,13 @@ import { provenance } from './provenance.ts'
 import { type Figure, figureOf, hasFailed, hasResult, type Source, samplesOf } from './results.ts'
 import { APPLICATIONS, PROXY, sections } from './sections.ts'
 import {
-  HEADLINES,
+  MEMORY,
   PRODUCTION,
   PRODUCTS,
   productNames,
   REPLICAS,
   SINGLE,
+  STABLE,
   WORKLOADS,
   type Workload,
 } from './workloads.ts'
@@ -22,19 +23,6 @@ import {
 type Results = readonly ScenarioResult[]
 type Line = readonly [title: string, candidate: string, ...Source]
 
-const STABLE = 'apogee, stable address'
-const MEMORY: Workload = {
-  en: 'Resident memory of a single server under load, MiB',
-  zh: '单节点满载时的常驻内存（MiB）',
-  source: ['send-async', '16x4', 'rssMiB'],
-  candidates: SINGLE,
-}
-const EVERYDAY: Workload = {
-  en: 'End-to-end p99 at 1,000 messages per second, default Java clients, ms',
-  zh: '每秒 1,000 条消息时的端到端 p99，默认配置的 Java 客户端（ms）',
-  source: ['everyday', '1000/s', 'p99Ms'],
-  candidates: { apogee: 'apogee', apache: 'apache' },
-}
 const COSTS: readonly Workload[] = [
   {
     en: 'Production: CPU per message, µs',
@@ -63,20 +51,6 @@ const COSTS: readonly Workload[] = [
   },
   MEMORY,
 ]
-const OUTAGES: readonly Workload[] = [
-  {
-    en: 'Raft leader killed: pause in sends, default Java client, ms',
-    zh: 'Raft Leader 被杀：默认配置的 Java 客户端发送中断（ms）',
-    source: ['raft-outage', 'killed', 'sendGapMs'],
-    candidates: { apogee: 'apogee', apache: 'apache' },
-  },
-  {
-    en: 'The same with a stable address, ms',
-    zh: '同上，使用固定地址（ms）',
-    source: ['raft-outage', 'killed', 'sendGapMs'],
-    candidates: { apogee: STABLE },
-  },
-]
 const STARTUP: readonly Line[] = [
   ['`apogee start` until ready, s', 'apogee', 'start', 'apogee start', 'readySeconds'],
   ['`npm start` in a clone until ready, s', 'apogee', 'start', 'npm start', 'readySeconds'],
@@ -95,16 +69,12 @@ const FEATURES: readonly Line[] = [
   ['Peak memory of the conversion, MiB', 'apogee', 'convert', '1 GB', 'peakMiB'],
 ]
 
-function cells(
-  results: Results,
-  { source, candidates }: Workload,
-  format: (figure: Figure) => string,
-): string[] {
+function cells(results: Results, { source, candidates }: Workload): string[] {
   return productNames.map((product) => {
     const candidate = candidates[product]
     if (candidate === undefined) return ''
     if (hasFailed(results, source[0], candidate)) return 'run failed'
-    return format(figureOf(results, source, candidate))
+    return withSpread(figureOf(results, source, candidate))
   })
 }
 
@@ -115,7 +85,7 @@ function measured(results: Results, workloads: readonly Workload[]): Workload[] 
 function comparison(results: Results, title: string, workloads: readonly Workload[]): string {
   const rows = measured(results, workloads).map((one) => [
     one.en,
-    ...cells(results, one, withSpread),
+    ...cells(results, one),
     `\`${one.source[0]}\``,
   ])
   return table([title, ...Object.values(PRODUCTS), 'Scenario'], rows)
@@ -199,14 +169,4 @@ export function performanceBlocks(results: Results): Record<string, string> {
     startup: list(results, STARTUP),
     features: list(results, FEATURES),
   }
-}
-
-export function readmeBlocks(results: Results, language: 'en' | 'zh'): Record<string, string> {
-  const cores = [...new Set(results.map(({ machine }) => machine.cores))].join('/')
-  const title = { en: `Workload, on ${cores} cores`, zh: `负载（${cores} 核）` }[language]
-  const rows = measured(results, [...HEADLINES, EVERYDAY, ...OUTAGES, MEMORY]).map((one) => [
-    one[language] ?? one.en,
-    ...cells(results, one, ({ median }) => rounded(median)),
-  ])
-  return { headlines: table([title, ...Object.values(PRODUCTS)], rows) }
 }

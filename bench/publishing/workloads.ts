@@ -13,8 +13,8 @@ export const productNames = Object.keys(PRODUCTS) as Product[]
 
 export interface Workload {
   en: string
-  /** Only headline workloads, which the READMEs and the chart show, have a Chinese title. */
-  zh?: string
+  /** Whether the chart shows it. */
+  isHeadline?: true
   source: Source
   /** The candidate name of each product in the samples. */
   candidates: Partial<Record<Product, string>> & { apogee: string }
@@ -27,19 +27,25 @@ export const REPLICAS: Workload['candidates'] = {
   natsSync: 'nats-sync',
 }
 export const PRODUCTION: Workload['candidates'] = { ...REPLICAS, apache: 'apache' }
+export const STABLE = 'apogee, stable address'
+export const MEMORY: Workload = {
+  en: 'Resident memory of a single server under load, MiB',
+  source: ['send-async', '16x4', 'rssMiB'],
+  candidates: SINGLE,
+}
 const LISTS = { apogee: 'apogee', kafka: 'kafka' }
 const AUTO_BATCH = { apogee: 'apogee autoBatch', kafka: 'kafka' }
 
 export const WORKLOADS: readonly Workload[] = [
   {
     en: 'Production: three replicas, authentication, TLS, sent and consumed',
-    zh: '生产配置：三副本、认证、TLS，同时发送和消费',
+    isHeadline: true,
     source: ['production', '4x16', 'consumedPerSecond'],
     candidates: PRODUCTION,
   },
   {
     en: 'Three replicas, 1x64',
-    zh: '三副本，1x64',
+    isHeadline: true,
     source: ['raft-writes', '1x64', 'perSecond'],
     candidates: REPLICAS,
   },
@@ -55,13 +61,13 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     en: 'Single server, 1x64',
-    zh: '单节点，1x64',
+    isHeadline: true,
     source: ['send-async', '1x64', 'perSecond'],
     candidates: SINGLE,
   },
   {
     en: 'Single server, 16x4',
-    zh: '单节点，16x4',
+    isHeadline: true,
     source: ['send-async', '16x4', 'perSecond'],
     candidates: SINGLE,
   },
@@ -73,7 +79,7 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     en: 'Batches of 100-byte messages',
-    zh: '批量发送 100 字节消息',
+    isHeadline: true,
     source: ['batches', '100 bytes', 'perSecond'],
     candidates: LISTS,
   },
@@ -90,10 +96,10 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     en: 'Consuming a backlog',
-    zh: '消费积压消息',
+    isHeadline: true,
     source: ['backlog', '1 KiB', 'perSecond'],
     candidates: { ...LISTS, nats: 'nats' },
   },
 ]
 
-export const HEADLINES: readonly Workload[] = WORKLOADS.filter(({ zh }) => zh !== undefined)
+export const HEADLINES: readonly Workload[] = WORKLOADS.filter(({ isHeadline }) => isHeadline)
