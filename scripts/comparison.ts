@@ -16,7 +16,7 @@ for (const [path, page] of Object.entries(pages)) {
     writeFileSync(file, page)
     console.log(`${path} written`)
   } else if (!existsSync(file) || readFileSync(file, 'utf8') !== page) {
-    console.error(`${path} is stale: run npm run comparison`)
+    console.error(`${path} is stale: run npm run generate`)
     process.exitCode = 1
   }
 }

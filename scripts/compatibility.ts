@@ -18,7 +18,7 @@ if (!process.argv.includes('--check')) {
   writeFileSync(file, page)
   console.log('docs/reference/compatibility.md written')
 } else if (current() !== page) {
-  console.error('docs/reference/compatibility.md is stale: run npm run compatibility')
+  console.error('docs/reference/compatibility.md is stale: run npm run generate')
   process.exitCode = 1
 }
 

@@ -2,7 +2,12 @@ import { doesNotMatch, equal, match, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ConfigTable, inertKeys, usedKeys } from '@apogee/remoting'
 import { escapeText } from './configuration/entry.ts'
-import { configurationPage, differingDefaults, replaceGenerated } from './configuration/page.ts'
+import {
+  configurationPage,
+  differingDefaults,
+  inertSettingsPage,
+  replaceGenerated,
+} from './configuration/page.ts'
 
 const keys = {
   port: { type: 'int', default: 1, max: 9, help: 'Clients connect to it.' },
@@ -23,15 +28,22 @@ const table = new ConfigTable([
 ])
 const files = [{ name: 'a.conf', server: 'broker', table }]
 
-test('each setting has a heading, including those with no effect', () => {
-  const page = configurationPage([...files, { name: 'b.conf', server: 'proxy', table }])
+test('each setting has a heading, and those with no effect have their own page', () => {
+  const page = configurationPage([...files, { name: 'b.conf', server: 'proxy', table }], {})
   match(
     page,
     /### Ports\n\n#### port\n\nClients connect to it\.\n\n- Default: `1`\n- Values: 0 to 9\n.* restart\n/,
   )
   match(page, /- Default: `5` ms \(Apache: `7` ms\)\n.*\n- Takes effect: immediately\n/)
-  match(page, /#### threads\n\nNo effect\. There are no threads\./)
+  doesNotMatch(page, /threads/)
+  match(inertSettingsPage(files), /#### threads\n\nNo effect\. There are no threads\./)
   match(page, /#### port \(proxy\)\n/)
+})
+
+test('the reference opens with the essential settings, which must have an effect', () => {
+  const page = configurationPage(files, { waitMs: 'Wait longer.' })
+  match(page.split('\n## ')[1]!, /\| \[`waitMs`\]\(#waitms\) \| `5` ms \| Wait longer\. \|/)
+  throws(() => configurationPage(files, { threads: 'Add threads.' }), /threads has no effect/)
 })
 
 test('help text is not interpreted as Markdown or as a template', () => {

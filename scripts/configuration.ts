@@ -8,10 +8,12 @@ import { proxyConfigTable } from '@apogee/proxy/config'
 import { allCommands } from 'apogee/testing'
 import { attributesPage } from './configuration/attributes-page.ts'
 import { commandsPage, mqadminPage } from './configuration/command-pages.ts'
+import { ESSENTIALS } from './configuration/essentials.ts'
 import {
   type ConfigFile,
   configurationPage,
   differingDefaults,
+  inertSettingsPage,
   replaceGenerated,
 } from './configuration/page.ts'
 
@@ -24,7 +26,8 @@ const docs = join(import.meta.dirname, '..', 'docs')
 const migrating = readFileSync(join(docs, 'operating/migrating.md'), 'utf8')
 const commands = await allCommands()
 const pages = new Map([
-  ['reference/configuration.md', configurationPage(files)],
+  ['reference/configuration.md', configurationPage(files, ESSENTIALS)],
+  ['reference/settings-without-effect.md', inertSettingsPage(files)],
   ['reference/attributes.md', attributesPage()],
   ['reference/commands.md', commandsPage(commands)],
   ['reference/mqadmin.md', mqadminPage(commands)],
@@ -38,7 +41,7 @@ for (const [name, page] of pages) {
   const path = join(docs, name)
   if (!process.argv.includes('--check')) writeFileSync(path, page)
   else if (!existsSync(path) || readFileSync(path, 'utf8') !== page) {
-    console.error(`docs/${name} is stale: run npm run configuration`)
+    console.error(`docs/${name} is stale: run npm run generate`)
     process.exitCode = 1
   }
 }

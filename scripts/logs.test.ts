@@ -13,7 +13,7 @@ function joined(
   return joinEvents(logCalls(new Map([[PATH, lines.join('\n')]])), Object.entries(advice))
 }
 
-test('the page has a row for each warning and error, however its call is written', () => {
+test('the page has an entry for each warning and error, however its call is written', () => {
   const { events, problems } = joined(
     [
       "const TEXT = 'The disk is slow'",
@@ -26,11 +26,11 @@ test('the page has a row for each warning and error, however its call is written
   )
   deepEqual(problems, [])
   const page = logsPage('# Logs', events)
-  match(page, /## Store\n\n.*\n.*\n\| `disk_full`/)
-  deepEqual(page.match(/^\| `.*/gm), [
-    '| `disk_full` | error | The disk is full | Free space. |',
-    '| `disk_slow` | warn | The disk is slow | Wait. |',
-    '| `peer_refused` | warn | A peer is refused for … | Allow a \\| b. |',
+  match(page, /## Store\n\n### disk_full/)
+  deepEqual(page.match(/^### .*\n(?:\n- .*)+/gm), [
+    '### disk_full\n\n- Message: The disk is full\n- Level: error\n- Action: Free space.',
+    '### disk_slow\n\n- Message: The disk is slow\n- Level: warn\n- Action: Wait.',
+    '### peer_refused\n\n- Message: A peer is refused for …\n- Level: warn\n- Action: Allow a | b.',
   ])
 })
 

@@ -41,7 +41,7 @@ const page = logsPage(
 const file = join(root, 'docs/reference/logs.md')
 if (!process.argv.includes('--check')) writeFileSync(file, page)
 else if (!existsSync(file) || readFileSync(file, 'utf8') !== page) {
-  problems.push('docs/reference/logs.md is stale: run npm run logs')
+  problems.push('docs/reference/logs.md is stale: run npm run generate')
 }
 for (const problem of problems) console.error(problem)
 process.exitCode = problems.length === 0 ? 0 : 1

@@ -93,7 +93,7 @@ try {
   const path = join(folder, 'openapi.json')
   if (!process.argv.includes('--check')) writeFileSync(path, text)
   else if (readFileSync(path, 'utf8') !== text) {
-    console.error('packages/console/src/api/openapi.json is out of date: npm run openapi')
+    console.error('packages/console/src/api/openapi.json is out of date: npm run generate')
     process.exitCode = 1
   }
 } finally {

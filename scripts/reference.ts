@@ -30,7 +30,7 @@ function check(wanted: ReadonlyMap<string, string>): void {
   const all = new Set([...wanted.keys(), ...present.keys()])
   const stale = [...all].filter((name) => wanted.get(name) !== present.get(name))
   if (stale.length === 0) return
-  console.error(`docs/reference/api is stale (${stale.join(', ')}): run npm run reference`)
+  console.error(`docs/reference/api is stale (${stale.join(', ')}): run npm run generate`)
   process.exitCode = 1
 }
 

@@ -141,6 +141,8 @@ test('the search box lists a reference entry first', async (t) => {
   for (const [query, target] of Object.entries({
     flushDiskType: 'configuration.html#flushdisktype',
     namesrvAddr: 'configuration.html#namesrvaddr',
+    'max message size': 'configuration.html#maxmessagesize',
+    record_damaged: 'logs.html#record_damaged',
     'topic create': 'commands.html#apogee-topic-create',
     'mqadmin updateTopic': 'mqadmin.html#mqadmin-updatetopic',
     'message.ttl': 'attributes.html#messagettl',
@@ -170,7 +172,7 @@ test('every setting, attribute and command is the first result for its name', as
     const heading = new RegExp(
       `^(?:apogee |mqadmin )?${name.replaceAll('.', '[.]')}(?: \\(\\w+\\))?$`,
     )
-    return /^\/reference\/\w+\.html#/.test(id) && heading.test(title) ? [] : [`${name}: ${id}`]
+    return /^\/reference\/[\w-]+\.html#/.test(id) && heading.test(title) ? [] : [`${name}: ${id}`]
   })
   deepEqual(wrong, [])
 })

@@ -16,6 +16,14 @@ ${GENERATED}
 
 Servers read RocketMQ's \`key=value\` configuration files: \`apogee broker -c broker.conf\`, \`apogee namesrv -c namesrv.conf\`.
 
+## Essential settings
+
+Most brokers need only some of these. Before you expose a server, also enable [access control](../operating/access-control.md) and
+[TLS](../operating/tls.md).
+`
+
+const RULES = `## How settings are read
+
 - \`apogee config check FILE\` validates a file without starting a server. \`apogee config explain KEY\` describes a setting.
 - Flags such as \`--set key=value\` take precedence over environment variables (\`ROCKETMQ_LISTEN_PORT\` for \`listenPort\`), which take
   precedence over the file.
@@ -32,11 +40,26 @@ Servers read RocketMQ's \`key=value\` configuration files: \`apogee broker -c br
   \`\\#\` for a literal \`#\`.
 - Apache servers ignore the settings that are specific to Apogee.
 
-Topics and groups have their own [attributes](attributes.md).
+Topics and groups have their own [attributes](attributes.md). Apache settings that are not listed here have [no effect](settings-without-effect.md).
 `
 
-export function configurationPage(files: readonly ConfigFile[]): string {
-  const parts = [INTRO]
+const INERT_INTRO = `# Settings with no effect
+
+${GENERATED}
+
+Apogee accepts these Apache settings so that both products can share a file. Where noted, enabling an unsupported feature prevents startup,
+because ignoring it would be unsafe. [Configuration](configuration.md) lists the settings that apply.
+`
+
+/** `essentials` maps settings of the first file to the reasons to set them. */
+export function configurationPage(
+  files: readonly ConfigFile[],
+  essentials: Readonly<Record<string, string>>,
+): string {
+  const summary = Object.entries(essentials).map(([key, purpose]) =>
+    essentialRow(files[0]!, key, purpose),
+  )
+  const parts = [INTRO, tableOf(['Setting', 'Default', 'Purpose'], summary), RULES]
   for (const { name, server, table } of files) {
     parts.push(`## ${name}\n`)
     const used = table.keys.filter(({ effect }) => effect === 'used')
@@ -48,14 +71,24 @@ export function configurationPage(files: readonly ConfigFile[]): string {
     '## tls.properties\n',
     'See [TLS](../operating/tls.md#options) for the corresponding flags.\n',
     ...tlsKeys.map(tlsEntry),
-    '## Settings with no effect\n',
-    'Apogee accepts these Apache settings so that both products can share a file. Where noted, enabling an unsupported feature prevents startup, because ignoring it would be unsafe.\n',
   )
+  return parts.join('\n')
+}
+
+export function inertSettingsPage(files: readonly ConfigFile[]): string {
+  const parts = [INERT_INTRO]
   for (const { name, server, table } of files) {
     const inert = table.keys.filter(({ effect }) => effect !== 'used')
-    parts.push(`### In ${name}\n`, ...inert.map((row) => inertEntry(row, server)))
+    parts.push(`## In ${name}\n`, ...inert.map((row) => inertEntry(row, server)))
   }
   return parts.join('\n')
+}
+
+function essentialRow({ name, table }: ConfigFile, key: string, purpose: string): string[] {
+  const row = table.keys.find((one) => one.key === key && one.effect === 'used')
+  if (row === undefined) throw new Error(`the essential setting ${key} has no effect in ${name}`)
+  const { standard, unit } = describeKey(row)
+  return [`[\`${key}\`](#${key.toLowerCase()})`, shown(standard, unit), purpose]
 }
 
 /** Several servers have settings of the same name, and each needs a stable anchor. */

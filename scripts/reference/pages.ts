@@ -8,7 +8,7 @@ export interface PublicName {
   readonly packages: readonly string[]
 }
 
-const GENERATED = '<!-- Generated from the docstrings by `npm run reference`: edit those. -->'
+const GENERATED = '<!-- Generated from the docstrings by `npm run generate`: edit those. -->'
 
 /** Returns the text of each page by its file name in docs/reference/api. */
 export function referencePages(names: readonly PublicName[]): Map<string, string> {

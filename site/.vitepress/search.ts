@@ -5,12 +5,17 @@ import type { DefaultTheme } from 'vitepress'
 export const miniSearch: DefaultTheme.LocalSearchOptions['miniSearch'] = {
   options: {
     // A query has no field.
-    tokenize: (text, field = 'title') => {
+    tokenize: (text, field) => {
       const words = text.split(/[\s\p{P}]+/u)
-      if (field !== 'title') return words
+      if (field !== undefined && field !== 'title') return words
       const whole = text.trim()
       const name = whole.replace(/^(?:apogee admin|apogee|mqadmin) | \(\w+\)$/, '')
-      return [...words, ...new Set([`=${whole}`, `=${name}`])]
+      const names = new Set([`=${whole}`, `=${name}`])
+      // "max message size" finds maxMessageSize, but "topic list" must not find mqadmin's topicList.
+      if (field === 'title' && whole.startsWith(name)) {
+        names.add(`=${name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' ')}`)
+      }
+      return [...words, ...names]
     },
   },
   searchOptions: {
@@ -21,8 +26,9 @@ export const miniSearch: DefaultTheme.LocalSearchOptions['miniSearch'] = {
       const { title, titles } = stored as { title: string; titles: string[] }
       // On these pages, only the headings of entries start in lowercase.
       const isEntry =
-        /\/reference\/(?:configuration|attributes|commands|mqadmin)\./.test(id) &&
-        /^[a-z]/.test(title)
+        /\/reference\/(?:configuration|settings-without-effect|logs|attributes|commands|mqadmin)\./.test(
+          id,
+        ) && /^[a-z]/.test(title)
       if (!isEntry) return 1
       const weight = titles.includes('Settings with no effect') ? 0.2 : 0.7
       return term.startsWith('=') ? weight * 1000 : weight

@@ -49,7 +49,7 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
   master_incomplete:
     'Run `apogee cluster add-master` again to copy the topics and groups. Until then, clients may not use that master.',
   masters_differ_from_cores:
-    'No data is affected. If `cores` is lower than `masters`, the masters share cores: check the CPU limit and affinity of the process. If it is higher, you can [add masters](../operating/clusters.md#adding-a-master).',
+    'No data is affected. If `cores` is lower than `masters`, the masters share cores: check the CPU limit and affinity of the process. If it is higher, you can [add masters](../operating/local-clusters.md#adding-a-master).',
   no_access_control:
     'Run `apogee access enable`, or restrict access to trusted machines with a firewall or client certificates (`--tls-mode enforcing` and `--tls-ca`).',
   notify_failed:

@@ -1,0 +1,23 @@
+/** The broker settings that open the reference, each with the reason to set it. */
+export const ESSENTIALS: Readonly<Record<string, string>> = {
+  namesrvAddr: 'Register with your NameServers.',
+  brokerClusterName: 'Name the cluster.',
+  brokerName: 'Name the replica set. Its members share this name.',
+  bindAddress: 'Accept connections from other machines.',
+  brokerIP1: 'Advertise an address that clients can reach.',
+  listenPort: 'Run several brokers on one machine.',
+  httpPort: 'Serve probes, metrics and the console.',
+  storePathRootDir: 'Put the store on its own volume.',
+  flushDiskType: 'Survive a power failure without Raft.',
+  fileReservedTime: 'Choose how long messages are kept, consumed or not.',
+  maxMessageSize: 'Accept larger messages.',
+  autoCreateTopicEnable: 'Stop producers from creating topics.',
+  enableDLegerCommitLog: 'Run a Raft group, for automatic failover.',
+  dLegerPeers: 'List the Raft members.',
+  dLegerSelfId: 'Identify this Raft member.',
+  dLegerClientAddress: 'Let clients resume right after an election.',
+  brokerRole: 'Run a slave or a synchronous master.',
+  brokerId: 'Number the slaves of a master.',
+  haAllowedPeers: 'Admit slaves from other machines.',
+  haSharedSecret: 'Authenticate replicas to each other.',
+}
