@@ -102,7 +102,7 @@ export async function twoPairs(t: TestContext, jvm: ClientProgram): Promise<void
     await restart(second, { brokerRole: 'SLAVE', brokerId: 2 })
     await site.untilNoLag()
   })
-  await site.procedure('clusters.md#retiring-a-broker', async () => {
+  await site.procedure('cluster-changes.md#retiring-a-broker', async () => {
     await site.apogee('broker retire broker-b --dry-run')
     match(await site.apogee('broker retire broker-b --yes'), /broker-b is retired/)
     for (const node of cluster.nodes) if (node.brokerName === 'broker-b') await node.stop()

@@ -155,12 +155,15 @@ export async function changingTopology(t: TestContext, jvm: ClientProgram): Prom
   const { cluster } = site
   let pair = configurePair(cluster.nodes[0]!, cluster.nodes[1]!, 'ASYNC_MASTER')
   await site.start([pair.master, pair.slave])
-  await site.procedure('clusters.md#from-a-master-and-its-slave-to-a-raft-group', async () => {
-    await stopPair(site, pair)
-    await pair.master.start()
-    await startGroup(cluster)
-  })
-  await site.procedure('clusters.md#from-a-raft-group-to-a-single-master', async () => {
+  await site.procedure(
+    'cluster-changes.md#from-a-master-and-its-slave-to-a-raft-group',
+    async () => {
+      await stopPair(site, pair)
+      await pair.master.start()
+      await startGroup(cluster)
+    },
+  )
+  await site.procedure('cluster-changes.md#from-a-raft-group-to-a-single-master', async () => {
     pair = await toPair(site, 'ASYNC_MASTER')
   })
   await site.procedure(`${FOUNDER} founder returns`, async () => {
