@@ -71,5 +71,6 @@ test('pages run our programs with npx only where they are installed', () => {
     'README.md: Kill a leader under traffic',
     'README.md: Node.js client and CLI',
     'docs/guide/install.md: From a git URL',
+    'docs/operating/standby.md: Try it',
   ])
 })

@@ -1,4 +1,4 @@
-// The JSON API. `npm run openapi` turns these types and their comments into openapi.json, against which every input is
+// The JSON API. `npm run generate` turns these types and their comments into openapi.json, against which every input is
 // validated. The handlers and the pages are compiled against the same types. A Map travels as an object.
 import type {
   AccessRule,
