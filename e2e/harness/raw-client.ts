@@ -37,7 +37,7 @@ export class RawClient {
   private opaque = 1
   private closed = false
 
-  private constructor(socket: Socket) {
+  constructor(socket: Socket) {
     this.socket = socket
     const splitter = new FrameSplitter()
     socket.on('data', (chunk: Buffer) => {

@@ -116,7 +116,11 @@ export const SUITES: readonly Suite[] = [
   e2e('package', { isOneProcess: true, gateFile: 'e2e/package/install.test.ts' }),
   e2e('recipes', { concurrency: 1 }),
   e2e('upgrade', { concurrency: 1, gateFile: 'e2e/upgrade/upgrade.test.ts' }),
-  e2e('operations', { needsRoot: true, tools: [IP, NFT] }, 'e2e/cluster/network/*.test.ts'),
+  e2e(
+    'operations',
+    { needsRoot: true, tools: [IP, NFT, 'openssl', 'prove=perl'] },
+    'e2e/cluster/network/*.test.ts',
+  ),
   e2e('kill', { concurrency: 1, gateFile: 'e2e/kill/kill.test.ts' }),
   e2e('frameworks', { concurrency: 1 }),
   e2e('site', { concurrency: 1, tools: ['chromium'] }),
