@@ -40,6 +40,7 @@ import { scale } from './scenarios/scale.ts'
 import type { BenchOptions, Scenario } from './scenarios/scenario.ts'
 import { security } from './scenarios/security.ts'
 import { sendAsync, sendSync } from './scenarios/send.ts'
+import { standby } from './scenarios/standby.ts'
 import { start } from './scenarios/start.ts'
 import { witness } from './scenarios/witness.ts'
 
@@ -76,6 +77,7 @@ const scenarios: readonly Scenario[] = [
   raftCatchUp,
   raftOutage,
   witness,
+  standby,
 ]
 
 const HOT_FUNCTIONS = 30
@@ -93,16 +95,17 @@ Options:
   --warmup S          unmeasured load before a run (2), or one warm-up step with turns or Java clients (15)
   --jvm-warmup S      load that a JVM gets before the first round; with turns or Java clients, the limit (40)
   --shapes LIST       which loads of the send, queues, scale and contention scenarios to measure, such as 1x64,16x4 (all)
-  --phases LIST       which phases of the scale and contention scenarios to run, such as reconnect,idle (all)
+  --phases LIST       which phases of the scale, contention and standby scenarios to run, such as reconnect,idle (all)
   --ceilings          also measure Apogee without some required work (see bench/README.md)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)
-  --sizes LIST        sizes of the restart and convert scenarios in GB; catch-up, integrity and contention use the first
-                      (2,10; convert: 0.5,5; contention: 0.8)
-  --rate N            messages per second of the Java application, or of integrity; skips the peak (half of the peak)
+  --sizes LIST        sizes of the restart, convert and standby scenarios in GB; catch-up, integrity and contention use the first
+                      (2,10; convert and standby: 0.5,5; contention: 0.8)
+  --rate N            messages per second of the Java application, or of integrity; skips the peak (half of the peak);
+                      also the steady rate of standby (5000)
   --topics N          topics of 100 queues in the queues scenario (100)
   --baseline COMMIT   what the integrity and everyday scenarios compare with (${DEFAULT_BASELINE}); adds a candidate to contention
-  --link MBIT         rate of each broker's link in the contention scenario (1000)
+  --link MBIT         rate of each broker's link in the contention scenario, or between the sites in standby (1000)
   --start-topics N    topics with messages in the second start of the integrity scenario (10000)
   --folder DIR        where the stores go (.cache/bench)
   --profile           profile Apogee and list its hottest functions (implies --no-write)

@@ -38,6 +38,8 @@ const PLAN: Readonly<Record<string, string>> = {
   start: '',
   memory: '--minutes 0.25',
   witness: '--shapes 1x64',
+  // It needs root.
+  standby: '--link 300 --rounds 4 --seconds 2.5 --warmup 10',
   dedup: '',
   convert: '--sizes 1 --rounds 3',
 }
