@@ -35,6 +35,9 @@ export interface SwitchPlan {
   readonly warnings: readonly string[]
 }
 
+/** Applications are waiting, so a site that no standby reaches gets little time to respond. */
+const LOST_SITE_TIMEOUT_MS = 1500
+
 export async function planSwitch(
   transport: AdminTransport,
   options: SwitchPlanOptions,
@@ -44,7 +47,11 @@ export async function planSwitch(
     const obstacles = ['no selected broker at these NameServers responds as a standby or has one']
     return { steps: [], obstacles, warnings: local.problems.map(({ message }) => message) }
   }
-  const others = await readOtherSites(transport, local, options)
+  const isCutOff = local.brokers.every(
+    ({ site }) => site?.problem?.code === 'STANDBY_PRIMARY_UNREACHABLE',
+  )
+  const toOthers = isCutOff ? transport.sparing(LOST_SITE_TIMEOUT_MS) : transport
+  const others = await readOtherSites(toOthers, local, options)
   const remote = others.results.flatMap(({ brokers }) => brokers)
   const names = new Set([local, ...others.results].flatMap((site) => site.names))
   const plans = await inParallel([...names].sort(), async (name) => {
