@@ -2,6 +2,7 @@ import { deepEqual, doesNotMatch, equal, match, rejects } from 'node:assert/stri
 import { test } from 'node:test'
 import {
   ApogeeRequestCode,
+  ConsumerSendMsgBackRequestHeader,
   EndTransactionRequestHeader,
   MessageSysFlag,
   RequestCode,
@@ -204,4 +205,45 @@ test('messages that a standby saved after its primary was restored are resent wi
   await world.pass(10_000)
   match(await world.findings(), /has saved records/)
   deepEqual(await run(world, 'resend'), { rows: ['lost resent'], problems: '' })
+})
+
+test('a retry or dead letter is resent if only its original was replicated', async () => {
+  const world = await TwoSites.open('masters')
+  const { address, services } = world.primaries[0]!
+  const fail = (queueOffset: number, delayLevel: number): Promise<unknown> => {
+    const values = {
+      offset: services.store.positionOf('orders', 1, queueOffset),
+      group: 'g',
+      delayLevel,
+    }
+    const request = {
+      code: RequestCode.CONSUMER_SEND_MSG_BACK,
+      header: ConsumerSendMsgBackRequestHeader,
+      values,
+    }
+    return world.settle(world.first.transport.call(address, request))
+  }
+  for (const id of ['retried', 'dead']) await world.sendFirst(id)
+  await loseTail(world, async () => {
+    await world.sendFirst('new')
+    await fail(0, 1)
+    await fail(1, -1)
+    await fail(2, 1)
+    await world.pass(2000)
+  })
+  deepEqual(await run(world, 'resend'), {
+    rows: ['new resent', 'retried resent', 'dead resent'],
+    problems: '',
+  })
+  await world.pass(2000)
+  for (const [topic, id] of [
+    ['%RETRY%g', 'retried'],
+    ['%DLQ%g', 'dead'],
+  ] as const) {
+    const found = await world.settle(Array.fromAsync(world.admin.messages.scan(topic)))
+    deepEqual(
+      found.map(({ msgId, properties }) => [msgId, properties.get('RETRY_TOPIC')]),
+      [[id, 'orders']],
+    )
+  }
 })

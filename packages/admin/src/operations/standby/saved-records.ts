@@ -33,12 +33,16 @@ export function realTopicOf({ properties, topic }: FoundMessage): string {
   return WAITING_TOPICS.includes(topic) ? (properties.get(MessageConst.REAL_TOPIC) ?? topic) : topic
 }
 
-export function kindOf(record: FoundMessage): 'message' | 'half' | 'recall' | 'copy' | 'system' {
+/** A `failure` is a retry or dead letter that a consumer has handed over, and whose original it has therefore passed. */
+export function kindOf(
+  record: FoundMessage,
+): 'message' | 'failure' | 'half' | 'recall' | 'copy' | 'system' {
   const { properties, topic } = record
   const real = realTopicOf(record)
   if (isSystemTopic(real) && real !== SystemTopic.BENCHMARK) return 'system'
   if (real === RAFT_TOPIC) return 'system'
-  if (isRetryTopic(real) || isDlqTopic(real)) return 'copy'
+  if (isDlqTopic(real)) return 'failure'
+  if (isRetryTopic(real)) return topic === real ? 'copy' : 'failure'
   if (topic === SystemTopic.TRANS_HALF) return 'half'
   if (topic !== real) {
     if (properties.has(WaitingRecordProperty.TIMER_ROLLED_FROM)) return 'copy'
@@ -58,6 +62,8 @@ export async function readDecisions(
   const open = new Map<string, number>()
   const ids = new Map<number, string>()
   const recalled = new Set<string>()
+  /** For each failed message, the groups whose first failure was judged. Removed if the message itself is saved. */
+  const failed = new Map<string, Set<string>>()
   const decide = (id = ''): void => {
     ids.delete(open.get(id) ?? -1)
     open.delete(id)
@@ -68,6 +74,7 @@ export async function readDecisions(
     if (kind === 'recall')
       recalled.add(record.properties.get(MessageConst.TIMER_DEL_UNIQKEY)!.split('+').at(-1)!)
     if (kind === 'message') decide(msgId)
+    if (kind === 'failure') failed.set(msgId, new Set())
     if (kind === 'half') {
       open.set(msgId, queueOffset)
       ids.set(queueOffset, msgId)
@@ -79,7 +86,15 @@ export async function readDecisions(
   return (record) => {
     const kind = kindOf(record)
     if (kind === 'half') return open.get(record.msgId) === record.queueOffset ? 'undecided' : 'copy'
+    if (kind === 'failure') {
+      const groups = failed.get(record.msgId)
+      const group = realTopicOf(record).replace(/^%(?:RETRY|DLQ)%/, '')
+      if (groups === undefined || groups.has(group)) return 'copy'
+      groups.add(group)
+      return null
+    }
     if (kind !== 'message') return kind
+    failed.delete(record.msgId)
     return record.topic === SystemTopic.TIMER && recalled.has(record.msgId) ? 'recalled' : null
   }
 }

@@ -1,6 +1,13 @@
 // Lists and resends the messages that only the former primary site had.
 import { isMalformed } from '@apogee/base'
-import { type DelayLevels, MessageConst, parseDelayLevels, SystemTopic } from '@apogee/protocol'
+import {
+  type DelayLevels,
+  isDlqTopic,
+  isRetryTopic,
+  MessageConst,
+  parseDelayLevels,
+  SystemTopic,
+} from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import { type AdminTransport, invalidAnswer } from '../../transport/admin-transport.ts'
 import { type Problem, problemOf } from '../answers.ts'
@@ -171,6 +178,8 @@ class Primary {
 
   /** Finds a producer's own retry, a transaction that was replicated, and a resend whose progress was not stored. */
   async has({ body, msgId: key, topic }: FoundMessage): Promise<boolean> {
+    // An earlier retry has the same ID.
+    if (isRetryTopic(topic)) return false
     const query = {
       topic,
       key,
@@ -194,6 +203,9 @@ class Primary {
     const copy = resentMessage(message, topic)
     // A message without a UNIQ_KEY would otherwise get a new ID.
     const properties = new Map(copy.properties).set(MessageConst.UNIQ_KEY, msgId)
+    const origin = message.properties.get(MessageConst.RETRY_TOPIC)
+    if (origin !== undefined && (isRetryTopic(topic) || isDlqTopic(topic)))
+      properties.set(MessageConst.RETRY_TOPIC, origin)
     await this.sender.send({ ...copy, properties }, place)
   }
 
