@@ -38,11 +38,11 @@ async function run(
   return { rows: rows.map(({ msgId, status }) => `${String(msgId)} ${String(status)}`), problems }
 }
 
-async function delivered(world: TwoSites): Promise<FoundMessage[]> {
+async function delivered(world: TwoSites, topic = 'orders'): Promise<FoundMessage[]> {
   await world.pass(200)
   const messages: FoundMessage[] = []
   const read = async (): Promise<void> => {
-    for await (const message of world.admin.messages.scan('orders')) messages.push(message)
+    for await (const message of world.admin.messages.scan(topic)) messages.push(message)
   }
   await world.settle(read())
   return messages
@@ -240,7 +240,7 @@ test('a retry or dead letter is resent if only its original was replicated', asy
     ['%RETRY%g', 'retried'],
     ['%DLQ%g', 'dead'],
   ] as const) {
-    const found = await world.settle(Array.fromAsync(world.admin.messages.scan(topic)))
+    const found = await delivered(world, topic)
     deepEqual(
       found.map(({ msgId, properties }) => [msgId, properties.get('RETRY_TOPIC')]),
       [[id, 'orders']],
