@@ -7,6 +7,7 @@ const PULL_SUBSCRIPTION = 4
 export const FOUND = 0
 const NOT_FOUND = 19
 const RETRY_AT_ONCE = 20
+const REPEATS_MAX = 3
 
 interface GroupQueue {
   group: string
@@ -31,12 +32,15 @@ export async function readQueue(client: RawClient, queue: GroupQueue): Promise<S
   if (limit.code !== 0) throw new Error(`maxOffset of ${name}: ${limit.code} ${limit.remark}`)
   const end = Number(limit.fields['offset'])
   const records: StoredRecord[] = []
+  let repeats = 0
   for (let offset = 0; offset < end; ) {
     const { body, code, fields, remark } = await client.request(
       codes.pullMessage,
       pullFields(queue, offset),
     )
     const next = Number(fields['nextBeginOffset'])
+    // A pull that has waited 3 s for its turn at the disk must be repeated, as clients do (ADR 25).
+    if (code === RETRY_AT_ONCE && next === offset && repeats++ < REPEATS_MAX) continue
     const isExpected = code === FOUND || code === NOT_FOUND || code === RETRY_AT_ONCE
     if (!isExpected || !(next > offset)) {
       throw new Error(`pull of ${name} at ${offset} of ${end}: ${code} ${remark}`)
