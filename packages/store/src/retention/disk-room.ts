@@ -21,7 +21,7 @@ interface DiskRoomDeps {
   log: StoreLogger
   commitLog: Pick<LogPipeline, 'appended' | 'refusing' | 'reserveEnd' | 'written'>
   files: { readonly folder: string }
-  /** Called when producers' messages are accepted again. */
+  /** Called when producers' messages begin or cease to be refused. */
   progress: () => void
 }
 
@@ -76,7 +76,7 @@ export class DiskRoom {
     this.checkAbove = reserve === 0 ? Number.POSITIVE_INFINITY : commitLog.appended + untilLimit / 2
     this.checkAbove = Math.max(this.checkAbove, commitLog.appended)
     if (refusing !== wasRefusing) logRefusal(log, refusing, usedRatio)
-    if (!refusing && wasRefusing) progress()
+    if (refusing !== wasRefusing) progress()
     return usedRatio
   }
 

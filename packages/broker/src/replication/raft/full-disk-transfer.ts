@@ -10,7 +10,7 @@ const FAILED_MS = 10_000
 
 interface FullDiskTransferDeps {
   clock: Clock
-  store: Pick<MessageStore, 'commitLog'>
+  store: Pick<MessageStore, 'commitLog' | 'replication'>
   member: Pick<RaftMember, 'transferLeadership'>
 }
 
@@ -21,9 +21,16 @@ interface FullDiskTransferDeps {
 export class FullDiskTransfer implements MasterService {
   private readonly deps: FullDiskTransferDeps
   private timer: Timer | null = null
+  /** Whether the last check of this term found room, so that a full disk need not wait for the next one. */
+  private hadRoom = false
 
   constructor(deps: FullDiskTransferDeps) {
     this.deps = deps
+    deps.store.replication.onProgress(() => {
+      if (!this.hadRoom || !deps.store.commitLog.refusing) return
+      this.hadRoom = false
+      this.checkIn(0)
+    })
   }
 
   start(): void {
@@ -37,6 +44,7 @@ export class FullDiskTransfer implements MasterService {
   stop(): void {
     this.timer?.cancel()
     this.timer = null
+    this.hadRoom = false
   }
 
   private checkIn(delayMs: number): void {
@@ -48,6 +56,7 @@ export class FullDiskTransfer implements MasterService {
     const { clock, member, store } = this.deps
     const { timer } = this
     const beganMs = clock.monotonicMs()
+    this.hadRoom = !store.commitLog.refusing
     if (store.commitLog.refusing) await member.transferLeadership()
     const hasTried = clock.monotonicMs() - beganMs >= CHECK_MS / 2
     if (this.timer === timer) this.checkIn(hasTried ? FAILED_MS : CHECK_MS)
