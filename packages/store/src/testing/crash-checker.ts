@@ -54,6 +54,27 @@ function demand(holds: boolean, message: string, ...about: unknown[]): asserts h
   if (!holds) throw new Wrong(`${message}: ${about.map((it) => JSON.stringify(it)).join(' ')}`)
 }
 
+/** A garbled sector can hold synced queue entries. The store must rebuild them from the log when they are read. */
+async function awaitQueueRepairs(it: TestStore): Promise<void> {
+  for (let round = 0; round < 100 && isRebuilding(it); round++) await it.runFor(10)
+}
+
+function isRebuilding({ store }: TestStore): boolean {
+  try {
+    for (const topic of store.topics()) {
+      for (const queueId of store.queuesOf(topic)) {
+        const end = store.maxOffset(topic, queueId)
+        for (let at = store.minOffset(topic, queueId); at < end; at++)
+          store.positionOf(topic, queueId, at)
+      }
+    }
+    return false
+  } catch (error) {
+    if ((error as { code?: string }).code === 'EAGAIN') return true
+    throw error
+  }
+}
+
 class ImageChecker {
   private readonly ledger: Ledger
   private readonly crash: Crash
@@ -74,6 +95,7 @@ class ImageChecker {
 
   async check(image: SimDisk): Promise<void> {
     const it = this.open(image)
+    if (this.crash.garbled) await awaitQueueRepairs(it)
     const found = this.readQueues(it)
     this.checkLog(it, found)
     for (const attempt of this.ledger.attempts) this.checkAttempt(it, attempt, found)
