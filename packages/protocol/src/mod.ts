@@ -333,6 +333,7 @@ export {
   isReviveTopic,
   isSystemGroup,
   isSystemTopic,
+  RAFT_CONTROL_TOPIC,
   RETRY_GROUP_TOPIC_PREFIX,
   replyTopicOf,
   retryTopicOf,

@@ -1,8 +1,7 @@
-import { MessageSysFlag } from '@apogee/protocol'
+import { MessageSysFlag, RAFT_CONTROL_TOPIC } from '@apogee/protocol'
 import { NOT_KNOWN } from './commit-log/ack-queue.ts'
 import { RecordDraft } from './commit-log/record-draft.ts'
 import { rollBackOffsets } from './commit-log/tail.ts'
-import { CONTROL_TOPIC } from './dispatch/record-dispatcher.ts'
 import type { OpenStore } from './lifecycle/wire-store.ts'
 import type { LogReplication } from './replication/log-replication.ts'
 
@@ -20,8 +19,8 @@ export class RaftLog {
   constructor(parts: OpenStore, timeoutMs: number) {
     this.parts = parts
     const { control } = this
-    control.topic = CONTROL_TOPIC
-    control.topicBytes = Buffer.from(CONTROL_TOPIC)
+    control.topic = RAFT_CONTROL_TOPIC
+    control.topicBytes = Buffer.from(RAFT_CONTROL_TOPIC)
     // Records of prepared transactions belong to no consume queue, in Apache's broker too.
     control.sysFlag = MessageSysFlag.TRANSACTION_PREPARED
     control.bornHost = NO_HOST

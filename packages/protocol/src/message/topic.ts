@@ -35,6 +35,12 @@ export const SystemTopic = {
   GROUP_FENCE: 'rmq_sys_group_fence',
 } as const
 
+/**
+ * Topic of a Raft group's control records. These are in no queue. Everything that clients send gets into one, so clients
+ * can neither write control records nor read them.
+ */
+export const RAFT_CONTROL_TOPIC = 'RMQ_SYS_RAFT'
+
 const SYSTEM_TOPICS: ReadonlySet<string> = new Set<string>(Object.values(SystemTopic))
 
 const NO_SEND_TOPICS: ReadonlySet<string> = new Set<string>([

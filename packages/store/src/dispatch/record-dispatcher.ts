@@ -4,6 +4,7 @@ import {
   MessageSysFlag,
   PropertySlot,
   PropertySpans,
+  RAFT_CONTROL_TOPIC,
   type RecordView,
   recordCrcHolds,
   SystemTopic,
@@ -22,11 +23,6 @@ import { timerCodeOf } from './timer-code.ts'
 // Derives from each record of the log its unit in a consume queue and its entries in the key index. Running stores and
 // recovery both do it here (ReputMessageService, CommitLogDispatcherBuildConsumeQueue, …BuildIndex).
 
-/**
- * Topic of a Raft group's control records. These are in no queue. Everything that clients send gets into one, so clients
- * can neither write control records nor read them.
- */
-export const CONTROL_TOPIC = 'RMQ_SYS_RAFT'
 const { TRANSACTION_MASK, TRANSACTION_ROLLBACK } = MessageSysFlag
 const SPACE = 0x20
 const HASH_SIGN = 0x23
@@ -119,7 +115,7 @@ export class RecordDispatcher {
     view: RecordView,
     isRepaired = false,
   ): void {
-    if (this.names.at(buffer, view.topicStart, view.topicEnd) !== CONTROL_TOPIC) return
+    if (this.names.at(buffer, view.topicStart, view.topicEnd) !== RAFT_CONTROL_TOPIC) return
     const { bodyEnd, bodyStart, physicalOffset, totalSize } = view
     // A leader hands on a record with a damaged body that it cannot repair.
     if (!recordCrcHolds(view, buffer))

@@ -1,5 +1,5 @@
 // Compares a running broker with the store that it has replaced.
-import { ResponseCode } from '@apogee/protocol'
+import { RAFT_CONTROL_TOPIC, ResponseCode } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
 import { inParallel, orNull } from '../../operations/answers.ts'
 import { isApogee } from '../../operations/broker-identity.ts'
@@ -13,7 +13,6 @@ import { isElected, type Member, type OldStore, type StoreFacts } from './facts.
 import { checkStoppedRocksDb } from './rocksdb-checks.ts'
 import { checkDataSettings } from './setting-checks.ts'
 
-const CONTROL_TOPIC = 'RMQ_SYS_RAFT'
 const HOUR_MS = 3_600_000
 const HINT = 'keep the old stores, and check the storePathRootDir and the log of this broker'
 
@@ -92,10 +91,10 @@ export async function checkUncompared(
 
 /** A group that has taken over a log appends its first control record after it. */
 async function hasStartedEmpty(admin: Admin, leader: Member): Promise<boolean> {
-  const queue = { topic: CONTROL_TOPIC, queueId: 0 }
+  const queue = { topic: RAFT_CONTROL_TOPIC, queueId: 0 }
   if ((runtimeNumber(leader.runtime, 'commitLogMinOffset') ?? 0) > 0) return false
   const first = await new StoreReader(admin, leader).record(queue, { physicOffset: 0 })
-  return first.topic === CONTROL_TOPIC
+  return first.topic === RAFT_CONTROL_TOPIC
 }
 
 /** Returns why a comparison with this store would prove nothing, or null. */

@@ -4,6 +4,7 @@ import {
   isRetryTopic,
   isSystemTopic,
   MessageConst,
+  RAFT_CONTROL_TOPIC,
   SystemTopic,
   WaitingRecordProperty,
 } from '@apogee/protocol'
@@ -26,7 +27,6 @@ const WAITING_TOPICS: readonly string[] = [
   SystemTopic.TIMER,
   SystemTopic.TRANS_HALF,
 ]
-const RAFT_TOPIC = 'RMQ_SYS_RAFT'
 
 /** Returns the topic that a record was sent to. */
 export function realTopicOf({ properties, topic }: FoundMessage): string {
@@ -40,7 +40,7 @@ export function kindOf(
   const { properties, topic } = record
   const real = realTopicOf(record)
   if (isSystemTopic(real) && real !== SystemTopic.BENCHMARK) return 'system'
-  if (real === RAFT_TOPIC) return 'system'
+  if (real === RAFT_CONTROL_TOPIC) return 'system'
   if (isDlqTopic(real)) return 'failure'
   if (isRetryTopic(real)) return topic === real ? 'copy' : 'failure'
   if (topic === SystemTopic.TRANS_HALF) return 'half'
