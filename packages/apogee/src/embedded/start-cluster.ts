@@ -24,7 +24,7 @@ import type { ClusterOptions } from './options/cluster-options.ts'
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   // Load the code of the brokers on the first call: programs that only send and consume do not need it.
   const [{ EmbeddedCluster }, { clusterSettings }] = await Promise.all([
-    import('./cluster.ts'),
+    import('./embedded-cluster.ts'),
     import('./options/settings.ts'),
   ])
   const cluster = new EmbeddedCluster(clusterSettings(options))
