@@ -22,6 +22,8 @@ import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
 
 /** Interval at which a stopping server looks for connections that can be closed. */
 const STOP_POLL_MS = 5
+/** How long a stopping server waits for a peer to close its side, once the kernel has all output. */
+const PEER_CLOSE_MS = 1000
 const CLOSE_STEPS = 8
 
 interface RemotingServerDeps {
@@ -47,6 +49,8 @@ export class RemotingServer {
   private readonly attributed = new WeakMap<Connection, string>()
   private refusals: RefusedConnections | null = null
   private listener: Listener | null = null
+  /** During a stop: since when a closed connection has had no pending output. */
+  private readonly flushedMs = new WeakMap<Connection, number>()
   private stopping: Promise<void> | null = null
   private allGone: (() => void) | null = null
   private refusedCount = 0
@@ -160,9 +164,19 @@ export class RemotingServer {
     for (const connection of this.loop.connections) {
       connection.pause(Pause.STOPPING)
       if (isLate) connection.abort('stopped_late')
-      else if (!this.loop.busy(connection)) connection.close('stopped')
+      else if (!this.loop.busy(connection)) this.closeForStop(connection)
       yield* weigh(CLOSE_STEPS)
     }
+  }
+
+  /** A hung peer never closes its side, and must not prolong a restart. */
+  private closeForStop(connection: Connection): void {
+    connection.close('stopped')
+    if (connection.pendingOutput > 0) return
+    const nowMs = this.loop.clock.monotonicMs()
+    const sinceMs = this.flushedMs.get(connection) ?? nowMs
+    this.flushedMs.set(connection, sinceMs)
+    if (nowMs - sinceMs >= PEER_CLOSE_MS) connection.abort('stopped')
   }
 
   /** Takes a connection. Besides the listener of `start`, the owner of a port with several protocols calls this. */
