@@ -335,6 +335,31 @@ scenario('a store with other messages is reported, and not fenced', 'master', as
   equal(await scene.send(master), 0)
 })
 
+scenario("the lag grows while the primary's disk serves no reads", 'master', async (scene) => {
+  const master = await scene.ready()
+  Object.assign(servicesOf(master).store.replication, { read() {}, readVerified() {} })
+  scene.cut()
+  await scene.send(master)
+  await scene.sleep(20_000)
+  const { messages, ms } = statusOf(master)!.lag!
+  equal(messages, null)
+  ok(ms > 14_000, `${ms} ms`)
+})
+
+scenario('a hung standby does not hold up the stop of a master', 'pair', async (scene) => {
+  const master = await scene.ready()
+  const { clock } = scene.world
+  scene.standby.pause()
+  await scene.sleep(5000)
+  await scene.ask(master.node.address, sendRequest({ properties: 'DELAY\u00011\u0002' }, 'x'))
+  equal(countAt(master), 1)
+  await scene.waitUntil('the delayed message is delivered', () => countAt(master) === 2)
+  const startMs = clock.monotonicMs()
+  await master.broker!.stop(20_000)
+  const tookMs = clock.monotonicMs() - startMs
+  ok(tookMs < 3500, `${tookMs} ms`)
+})
+
 scenario('an empty standby takes the file size of the primary', 'master', async (scene) => {
   delete scene.standby.node.values.mappedFileSizeCommitLog
   await scene.ready()

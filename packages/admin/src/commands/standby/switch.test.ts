@@ -113,15 +113,20 @@ test('both sites report a broken link with its cost, and a promotion then needs 
   equal(await world.findings(), '')
 })
 
-test('a site that has just gone silent is replaced within 10 s', async () => {
-  const world = await TwoSites.open('raft')
-  const { clock, network } = world.world
-  network.partition(
-    [...world.primaries.map(({ host }) => host), '10.0.1.2'],
-    ['10.0.5.1', '10.0.1.1', '10.0.2.1'],
-  )
-  const startMs = clock.monotonicMs()
-  equal(await cells(world, 'switch', 'action', { acceptsLoss: true }), 'promote')
-  const tookMs = clock.monotonicMs() - startMs
-  ok(tookMs < 10_000, `${tookMs} ms`)
-})
+for (const [silentS, limitS] of [
+  [0, 10],
+  [30, 4],
+] as const)
+  test(`a site that has been silent for ${silentS} s is replaced within ${limitS} s`, async () => {
+    const world = await TwoSites.open('raft')
+    const { clock, network } = world.world
+    network.partition(
+      [...world.primaries.map(({ host }) => host), '10.0.1.2'],
+      ['10.0.5.1', '10.0.1.1', '10.0.2.1'],
+    )
+    await world.pass(silentS * 1000)
+    const startMs = clock.monotonicMs()
+    equal(await cells(world, 'switch', 'action', { acceptsLoss: true }), 'promote')
+    const tookMs = clock.monotonicMs() - startMs
+    ok(tookMs < limitS * 1000, `${tookMs} ms`)
+  })

@@ -186,6 +186,8 @@ export class RoleSwitch {
     const { pending } = writes
     if (pending === null) return null
     if (!acceptsLoss || !role.isMaster) return SWITCH_PENDING
+    // This broker does not know where a promoted standby's own messages begin. Without a previous epoch, that standby
+    // compares the logs, and saves all of its log if it cannot.
     const change = { epoch: this.nextEpoch(), previousEpoch: 0, forkAt: store.commitLog.confirmed }
     await this.save(() => change)
     writes.apply()

@@ -51,7 +51,10 @@ export const NO_SITE: SiteState = {
   promotion: '',
 }
 
-/** Whether `value` has every field of `model`, with the same type. Lists must contain strings. */
+/**
+ * Whether `value` has every field of `model`, with the same type. Lists must contain strings. The protocol's codecs would
+ * supply defaults, which could name the wrong primary. A new field must be optional, and absent from the model.
+ */
 export function hasFieldsOf<T extends object>(model: T, value: unknown): value is T {
   if (typeof value !== 'object' || value === null) return false
   return Object.entries(model).every(([key, expected]) => {

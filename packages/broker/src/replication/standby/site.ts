@@ -59,7 +59,7 @@ export class Site {
   async start(): Promise<void> {
     const { env, siteFile, store } = this.deps
     const { otherSites, promotion } = siteFile.state
-    // This also syncs a state that a killed process has left in the page cache.
+    // This also syncs a promotion that a killed process has left in the page cache.
     await siteFile
       .change(store.configChecksums, () => ({ promotion: '' }))
       .catch((error: unknown) => {
@@ -89,7 +89,7 @@ export class Site {
     const { siteFile, store } = this.deps
     const { epoch, otherSites, reseededAtMs } = siteFile.state
     const { standby } = this
-    if (otherSites.length === 0 && this.writes.pending === null) return null
+    if (!this.hasOtherSite) return null
     const standbys = this.standbys.flatMap((peer) => this.reportOf(peer) ?? [])
     return {
       role: standby === null ? 'primary' : 'standby',
@@ -124,6 +124,10 @@ export class Site {
     const { siteFile, store } = this.deps
     if (this.exists) await siteFile.change(store.configChecksums, () => ({ otherSites: [] }))
     this.peers.clear()
+  }
+
+  private get hasOtherSite(): boolean {
+    return this.deps.siteFile.state.otherSites.length > 0 || this.writes.pending !== null
   }
 
   private get standbys(): SitePeer[] {
@@ -212,7 +216,7 @@ export class Site {
     // A new member or a restored backup has no epoch, so an overruled mark would stop its writes.
     if (this.source.isMaster && !this.writes.isStopped && markIn(topics) !== null)
       setMark(topics, null)
-    if (this.status() === null) return
+    if (!this.hasOtherSite) return
     for (const peer of this.standbys) if (!this.peers.isReachable(peer)) void this.measure(peer)
     this.standby?.tick()
     void this.peers.exchangeAll(siteFile.state.otherSites)

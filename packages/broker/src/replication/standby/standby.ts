@@ -3,10 +3,11 @@ import { sleep } from '@apogee/env'
 import { ApogeeRequestCode, ResponseCode, type StandbyLag } from '@apogee/protocol'
 import { nameServers } from '../../config/name-server-addresses.ts'
 import { reseedOf } from '../truncate-diverged-log.ts'
+import { agedLag } from './lag-meter.ts'
 import { copyOrderConfig } from './order-config.ts'
 import type { SiteDeps, SiteProblem } from './site-deps.ts'
 import type { SiteNote } from './site-note.ts'
-import { CONTACT_MS, type SitePeers } from './site-peers.ts'
+import type { SitePeers } from './site-peers.ts'
 import { markIn } from './write-stop.ts'
 
 /** Interval for the users and the order configurations, which are not in the log. */
@@ -65,11 +66,9 @@ export class Standby {
   get lag(): StandbyLag | null {
     const { env, store } = this.deps
     const { measured } = this
-    const silentMs = env.clock.monotonicMs() - (measured?.atMs ?? 0)
-    if (measured !== null && silentMs < CONTACT_MS) return measured.lag
-    if (measured === null && store.lastStoreTimestamp <= 0) return null
-    const ms =
-      measured === null ? env.clock.wallMs() - store.lastStoreTimestamp : measured.lag.ms + silentMs
+    if (measured !== null) return agedLag(measured.lag, env.clock.monotonicMs() - measured.atMs)
+    if (store.lastStoreTimestamp <= 0) return null
+    const ms = env.clock.wallMs() - store.lastStoreTimestamp
     return { ms: Math.max(0, Math.round(ms)), messages: null, isEstimate: false }
   }
 
