@@ -9,8 +9,8 @@ import { type Alert, type Labels, Prometheus, WAIT_MS } from './prometheus.ts'
 import { ALERTS, DASHBOARD_FILE } from './rule-file.ts'
 import { OLD_MESSAGES, WatchedCluster } from './watched-cluster.ts'
 
-/** More scrapes than a shortened alert needs to fire. */
-const HEALTHY_SCRAPES = 4
+/** ApogeeServerMissing takes a number of servers as usual if it holds for over 5 % of the shortened window of 300 s. */
+const HEALTHY_SECONDS = 17
 /** The threshold of ApogeeEventLoopDelayed. */
 const STARVED_NS = 0.5e9
 
@@ -45,7 +45,8 @@ after(() => cluster.dispose())
 
 test('no alert fires while the cluster is healthy', async () => {
   const { single } = cluster.servers
-  const scraped = `count(sum_over_time(up[1h]) >= ${HEALTHY_SCRAPES}) == ${Object.keys(cluster.servers).length}`
+  const complete = `count(apogee_ready) == ${Object.keys(cluster.servers).length}`
+  const scraped = `count_over_time((${complete})[5m:1s]) >= ${HEALTHY_SECONDS}`
   await until('all servers are scraped', WAIT_MS, async () => {
     const offset = Number((await cluster.send(single, 'orders', 'order'))['queueOffset'])
     await cluster.pull(single, 'billing', 'orders', offset)
