@@ -34,8 +34,8 @@ const CLEAN: Files = {
 }
 
 /** Returns the findings in the clean checkout with these files added or replaced, each as `rule path:line`. */
-function said(files: Files): string[] {
-  return runRules(checkoutOf({ ...CLEAN, ...files })).map(
+function said(files: Files, longFiles: Files = {}): string[] {
+  return runRules(checkoutOf({ ...CLEAN, ...files }), longFiles).map(
     ({ rule, path, line, note }) => `${rule} ${path}:${line}${note === true ? ' (note)' : ''}`,
   )
 }
@@ -257,6 +257,18 @@ test('long files are listed, longer ones fail', () => {
   deepEqual(store(repeat('', 401)), ['file-length mod.ts:0 (note)'])
   deepEqual(store(repeat('', 600)), ['file-length mod.ts:0 (note)'])
   deepEqual(store(repeat('', 601)), ['file-length mod.ts:0'])
+})
+
+test('an exception to the line limit must have a reason and be needed', () => {
+  const path = 'packages/store/src/mod.ts'
+  const long = { [path]: repeat('', 601) }
+  deepEqual(said(long, { [path]: 'one idea' }), [`long-file ${path}:0 (note)`])
+  deepEqual(said(long, { [path]: ' ' }), [`long-file ${path}:0`])
+  deepEqual(said({ [path]: repeat('', 600) }, { [path]: 'one idea' }), [`long-file ${path}:0`])
+  deepEqual(said(long, { 'deleted.ts': 'one idea' }), [
+    'long-file deleted.ts:0',
+    `file-length ${path}:0`,
+  ])
 })
 
 test('long functions are listed, longer ones fail, whatever their spelling', () => {

@@ -3,11 +3,12 @@
 import { join } from 'node:path'
 import { readCheckout } from './tidy/checkout.ts'
 import { formatFinding } from './tidy/finding.ts'
+import { LONG_FILES } from './tidy/long-files.ts'
 import { runRules } from './tidy/run-rules.ts'
 
 const startedAt = performance.now()
 const checkout = readCheckout(join(import.meta.dirname, '..'))
-const findings = runRules(checkout)
+const findings = runRules(checkout, LONG_FILES)
 const breaches = findings.filter(({ note }) => note !== true)
 const notes = findings.filter(({ note }) => note === true)
 

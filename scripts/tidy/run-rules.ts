@@ -3,11 +3,13 @@ import { checkBrokerTopology } from './broker-topology.ts'
 import type { Checkout } from './checkout.ts'
 import type { Finding } from './finding.ts'
 import { checkCycles, checkDeadFiles, checkFolderCycles, checkLayers } from './layer-rules.ts'
+import type { LongFiles } from './long-files.ts'
 import { reachOf } from './reach.ts'
 import {
   checkForms,
   checkLeftovers,
   checkLines,
+  checkLongFiles,
   checkNames,
   checkPackageShape,
   checkSizes,
@@ -16,7 +18,7 @@ import {
 import { checkWorld } from './world-rules.ts'
 
 /** Runs all rules on a checkout. Returns the findings sorted by file and line. */
-export function runRules(checkout: Checkout): Finding[] {
+export function runRules(checkout: Checkout, longFiles: LongFiles = {}): Finding[] {
   const reach = reachOf(checkout)
   const findings = [
     ...checkLayers(checkout, reach),
@@ -26,7 +28,8 @@ export function runRules(checkout: Checkout): Finding[] {
     ...checkFolderCycles(checkout, reach),
     ...checkDeadFiles(checkout, reach),
     ...checkWorld(checkout, reach),
-    ...checkSizes(checkout),
+    ...checkSizes(checkout, longFiles),
+    ...checkLongFiles(checkout, longFiles),
     ...checkNames(checkout),
     ...checkLines(checkout),
     ...checkSubjects(checkout),

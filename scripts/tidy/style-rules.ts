@@ -1,6 +1,7 @@
 // Rules about the size of files and functions, about names, and about leftovers.
 import { type Checkout, isTest, packageOf } from './checkout.ts'
 import type { Finding } from './finding.ts'
+import type { LongFiles } from './long-files.ts'
 
 const FILE_LINES_ADVISED = 400
 const FILE_LINES_MAX = 600
@@ -33,11 +34,11 @@ const TEST_MODULES: Readonly<Record<string, readonly string[]>> = {
   'node:assert/strict': ['default', '*', 'strict'],
 }
 
-export function checkSizes(checkout: Checkout): Finding[] {
+export function checkSizes(checkout: Checkout, longFiles: LongFiles): Finding[] {
   const findings: Finding[] = []
   for (const [path, text] of checkout.texts) {
-    if (!SOURCE.test(path)) continue
-    const lines = text.split('\n').length - 1
+    if (!SOURCE.test(path) || path in longFiles) continue
+    const lines = lineCount(text)
     if (lines > FILE_LINES_ADVISED) {
       const message = `${lines} lines; at most ${FILE_LINES_ADVISED} are advised, ${FILE_LINES_MAX} allowed`
       findings.push({ rule: 'file-length', path, line: 0, message, note: lines <= FILE_LINES_MAX })
@@ -52,6 +53,26 @@ export function checkSizes(checkout: Checkout): Finding[] {
     }
   }
   return findings
+}
+
+/** Checks that each exception to the line limit has a reason and is still needed. */
+export function checkLongFiles(checkout: Checkout, longFiles: LongFiles): Finding[] {
+  return Object.entries(longFiles).map(([path, reason]) => {
+    const finding = { rule: 'long-file', path, line: 0 }
+    const lines = lineCount(checkout.texts.get(path) ?? '')
+    if (lines <= FILE_LINES_MAX)
+      return {
+        ...finding,
+        message: 'needs no exception: remove it from scripts/tidy/long-files.ts',
+      }
+    if (reason.trim() === '')
+      return { ...finding, message: 'needs a reason in scripts/tidy/long-files.ts' }
+    return { ...finding, message: `${lines} lines, because ${reason}`, note: true }
+  })
+}
+
+function lineCount(text: string): number {
+  return text.split('\n').length - 1
 }
 
 export function checkNames(checkout: Checkout): Finding[] {

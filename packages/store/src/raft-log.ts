@@ -104,7 +104,7 @@ export class RaftLog {
     this.parts.log.gate.failAll(NOT_KNOWN)
   }
 
-  /** See LogPipeline.truncate. */
+  /** See CommitLog.truncate. */
   truncate(to: number, done: () => void): void {
     this.parts.log.truncate(to, done)
   }

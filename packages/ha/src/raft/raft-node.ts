@@ -7,7 +7,9 @@ import type {
   RaftAction,
   RaftCore,
   RaftMessage,
+  RaftRole,
   Refusal,
+  TermStart,
   Wait,
 } from '@apogee/raft'
 import { isBadPlace, type LogReplication, type RaftLog } from '@apogee/store'
@@ -26,9 +28,9 @@ import { LogComparison } from './log-comparison.ts'
 import { MemberEdits } from './member-edits.ts'
 import type { NodeHost } from './node-host.ts'
 import type { RaftNodeDeps, RaftNodeOptions } from './node-options.ts'
-import { Peers } from './peers.ts'
+import type { PeerContact } from './peer-link.ts'
+import { type PeerStatus, Peers } from './peers.ts'
 import { RaftRecords } from './raft-records.ts'
-import { RaftStatus } from './raft-status.ts'
 import { restoreCore } from './restore-core.ts'
 import { RoleTracker } from './role-tracker.ts'
 import { StateGuard } from './state-guard.ts'
@@ -45,7 +47,7 @@ const DOUBTFUL =
  * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (FollowerLog,
  * RaftRecords) and to the other nodes (Peers). ActionLoop orders them, and RoleTracker applies the changes of role.
  */
-export class RaftNode extends RaftStatus implements NodeHost {
+export class RaftNode implements NodeHost {
   readonly env: Env
   readonly log: Logger
   readonly replication: LogReplication
@@ -58,14 +60,15 @@ export class RaftNode extends RaftStatus implements NodeHost {
   readonly stateGuard: StateGuard
   /** Whether another node is about to take over from this one, which takes no messages meanwhile. */
   isTransferring = false
-  protected readonly options: RaftNodeOptions
-  protected readonly core: RaftCore
-  protected readonly raftLog: RaftLog
-  protected readonly others: Peers
-  protected readonly eligibility: Eligibility
-  protected readonly fitness: LeaderFitness
-  protected readonly roles: RoleTracker
-  protected readonly openedEnd: number
+  private readonly options: RaftNodeOptions
+  private readonly core: RaftCore
+  private readonly raftLog: RaftLog
+  private readonly others: Peers
+  private readonly eligibility: Eligibility
+  private readonly fitness: LeaderFitness
+  private readonly roles: RoleTracker
+  /** End of the log when the store was opened. The queues hold everything below it, committed or not. */
+  private readonly openedEnd: number
   private readonly deps: RaftNodeDeps
   private readonly records: RaftRecords
   private readonly copy: FollowerLog
@@ -80,7 +83,6 @@ export class RaftNode extends RaftStatus implements NodeHost {
 
   /** Throws a DiskError. */
   constructor(options: RaftNodeOptions, deps: RaftNodeDeps) {
-    super()
     const { env, raftLog, log } = deps
     this.options = options
     this.deps = deps
@@ -167,6 +169,116 @@ export class RaftNode extends RaftStatus implements NodeHost {
     this.endProgress()
     this.timer.cancel()
     this.others.stop()
+  }
+
+  /** Whether this node takes messages. A new leader does so only once its queues hold everything that is committed. */
+  get isLeading(): boolean {
+    return this.roles.isLeading
+  }
+
+  /** How often this node has stood for election. */
+  get elections(): number {
+    return this.roles.elections
+  }
+
+  get leaderChanges(): number {
+    return this.roles.leaderChanges
+  }
+
+  get term(): number {
+    return this.core.term
+  }
+
+  /** The term of each part of the log. */
+  get terms(): readonly TermStart[] {
+    return this.core.terms
+  }
+
+  get role(): RaftRole {
+    return this.core.role
+  }
+
+  /** The leader, as far as this node knows. */
+  get leader(): NodeId | null {
+    return this.core.leader
+  }
+
+  /** host:port where clients find the leader; null while it is not known. */
+  get leaderAddress(): string | null {
+    const { leader } = this
+    if (leader === this.options.id) return this.options.clientAddress
+    return leader === null ? null : this.others.clientAddress(leader)
+  }
+
+  get commit(): number {
+    return this.core.commit
+  }
+
+  /** Highest commit that a leader has told. This node's log may not reach that far. */
+  get heardCommit(): number {
+    return this.core.heardCommit
+  }
+
+  /** Whether the queues hold exactly what is committed. Until they do, clients must not read from this node. */
+  get isSettled(): boolean {
+    const isKnown = this.core.commit >= this.openedEnd
+    return this.fitness.isRepairOver(this.nowMs, isKnown) && isKnown
+  }
+
+  /** Whether this node's store may lack what the group has committed, as an empty or a restored one does. */
+  get isDoubtful(): boolean {
+    return this.core.isDoubtful
+  }
+
+  /** Why the disk or the log of this node keeps it from leading; null if neither does. */
+  get unfitness(): string | null {
+    return this.eligibility.unfitness
+  }
+
+  /** Whether another node may be taking messages that this one cannot store, because its disk hangs or is full. */
+  get isStranded(): boolean {
+    const { leader, members, role } = this.core
+    if (role === 'leader' || members.voters.length === 1) return false
+    // A node with a hung disk cannot save the next term, and so never learns who leads.
+    return this.fitness.isHung || (leader !== null && this.raftLog.isStuck)
+  }
+
+  /** Whether this node has left the group, according to the others. What it shows then is out of date. */
+  get hasLeft(): boolean {
+    return this.core.leader === null && this.others.isRefused
+  }
+
+  /** The other data members. */
+  get peers(): PeerStatus[] {
+    return this.others
+      .status(this.core.matches)
+      .filter(({ id }) => !this.admission.witnesses.has(id))
+  }
+
+  /** The witnesses, whose `stored` is their mark. */
+  get witnesses(): PeerStatus[] {
+    return this.others
+      .status(this.core.matches)
+      .filter(({ id }) => this.admission.witnesses.has(id))
+  }
+
+  lastContact(id: NodeId): PeerContact | null {
+    return this.others.lastContact(id)
+  }
+
+  /** The members of the group, and those that it is to have. */
+  get membership(): Members {
+    return this.core.members
+  }
+
+  /** Whether the record that names the current members is committed, so that no crash can undo the change. */
+  get isMembershipCommitted(): boolean {
+    return this.core.isMembershipCommitted
+  }
+
+  /** Whether a node with this IP address may be a member of the group. */
+  isAllowed(address: string): boolean {
+    return this.others.isAllowed(address)
   }
 
   get isSaving(): boolean {
@@ -320,6 +432,10 @@ export class RaftNode extends RaftStatus implements NodeHost {
     )
     // With ENOENT, retention has deleted the file just now.
     if (error.code !== 'ENOENT' && isBadPlace(error)) this.fitness.readFailed(this.nowMs)
+  }
+
+  private get nowMs(): number {
+    return this.env.clock.monotonicMs()
   }
 
   private loopPaused(): void {

@@ -24,7 +24,7 @@ interface RoleTrackerDeps {
 
 /** Applies the role changes of the core to the log and the connections, and tracks what a leader has written. */
 export class RoleTracker {
-  /** See RaftStatus. */
+  /** See RaftNode. */
   isLeading = false
   elections = 0
   leaderChanges = 0

@@ -16,7 +16,8 @@ import { addressBytes, hostAndPort, ofPeer, parseAddress } from '../host-address
 import type { ConnectionLimits } from '../options.ts'
 import type { ServerSigner } from '../signer.ts'
 import { type Answer, responseContent, tooLarge } from './answer.ts'
-import { ConnectionMemory } from './connection-memory.ts'
+import { ConnectionInput } from './connection-input.ts'
+import type { OutputChunk } from './output-chunk.ts'
 import type { OutputPool } from './output-pool.ts'
 import {
   RemotingError,
@@ -89,6 +90,12 @@ const STALLED_MS = 1000
 /** The multiple of unansweredPerConnectionMax that a stalled connection may have. */
 const STALLED_LOAD = 1.5
 
+/**
+ * Output up to this size is copied out of its pooled chunk when the peer is slow. Otherwise a few bytes would occupy a
+ * whole chunk until the peer takes them.
+ */
+const SMALL_OUTPUT = 8 * 1024
+
 /** Pending output of a connection at which the one that is piped to it is paused. */
 export const PIPE_BYTES: number = 2 * 1024 * 1024
 
@@ -103,10 +110,13 @@ export const WRONG_PEER = 'wrong_peer'
 /**
  * One socket that carries requests in both directions. A handler writes its reply straight into pooled memory: `reserve`,
  * write at `outputEnd`, `commit`. The output of a turn of the event loop leaves in one socket write if it fits into a
- * chunk.
+ * chunk. A full chunk goes to the socket at once.
  */
-export class Connection extends ConnectionMemory {
+export class Connection {
   readonly id: number
+  /** Offset in the reserved buffer at which to write next. */
+  outputEnd = 0
+  readonly socket: Socket
   /** "ip:port". */
   remoteAddress = ''
   /** The IP address of the peer as 4 or 16 bytes. */
@@ -142,6 +152,15 @@ export class Connection extends ConnectionMemory {
 
   // The members below are for this package only.
   readonly requests: RequestsInFlight
+  readonly input: ConnectionInput
+  /** Bytes that `PeerMemory` has counted for this connection. */
+  countedBytes = 0
+  /** Whether the connection is in the loop's list of connections to flush. */
+  flushWaits = false
+  /** Total number of bytes given to the socket. */
+  writtenBytes = 0
+  /** Memory of the chunks that the socket has not released. Whole chunks count, however little of them is used. */
+  lentBytes = 0
   /** Why reading is paused: bits of `Pause`. */
   pauses = 0
   /** When the socket last took output or had none to take: output stalls from this time on. */
@@ -153,6 +172,17 @@ export class Connection extends ConnectionMemory {
   /** See ConnectionChecks. */
   isWatched = false
   closeReason = ''
+  private isOpen = true
+  /** False while an outgoing connection is being made. */
+  private isEstablished: boolean
+  /** When the socket last had no pending output. */
+  private clearMs: number
+  /** Whether the socket has been destroyed. It gives back its memory in a moment, so that memory counts as free. */
+  private isAborted = false
+  private chunk: OutputChunk | null = null
+  /** Full chunks that wait for the connection to be made. */
+  private backlog: { chunk: OutputChunk; size: number }[] = []
+  private backlogBytes = 0
   /** When the last `Pause.UNANSWERED` began. */
   private waitingSinceMs = 0
   private isStalled = false
@@ -173,7 +203,9 @@ export class Connection extends ConnectionMemory {
     host: ConnectionHost,
   ) {
     const nowMs = host.clock.monotonicMs()
-    super(socket, established, host, nowMs)
+    this.socket = socket
+    this.isEstablished = established
+    this.input = new ConnectionInput(host.limits, host.pool, nowMs)
     this.id = id
     this.host = host
     this.serializeType = serializeType
@@ -181,6 +213,7 @@ export class Connection extends ConnectionMemory {
     this.receivedMs = nowMs
     this.sentMs = nowMs
     this.takesMs = nowMs
+    this.clearMs = nowMs
     this.requests = new RequestsInFlight((error) => host.callbackFailed(this, error))
     this.readAddresses()
     socket.events = {
@@ -216,6 +249,59 @@ export class Connection extends ConnectionMemory {
     if (this.pauses === 0) return this.isOpen
     if (!this.isOpen || (this.pauses & PAUSES_HANDLING) !== 0) return false
     return (this.pauses & Pause.TOTAL) === 0 || this.pendingOutput === 0
+  }
+
+  /** Bytes that the peer has not taken yet. */
+  get pendingOutput(): number {
+    return this.outputEnd + this.backlogBytes + this.socket.pendingBytes
+  }
+
+  /**
+   * Memory taken by output. What the socket has not released counts only while bytes are pending: a peer that reads gives
+   * it back in a moment.
+   */
+  private get outputMemory(): number {
+    const lent = this.socket.pendingBytes === 0 ? 0 : this.lentBytes
+    return this.outputEnd + this.backlogBytes + lent
+  }
+
+  /** Bytes of memory that the connection takes. */
+  get memory(): number {
+    return this.isAborted ? 0 : this.input.memory + this.outputMemory
+  }
+
+  /** The part of `memory` that only the peer can free: an incomplete frame, and output that the peer has not taken. */
+  get heldBytes(): number {
+    return this.isAborted ? 0 : this.input.partialMemory + this.outputMemory
+  }
+
+  /** The time since which the connection has held memory, for input or for pending output, whichever began earlier. */
+  get heldSinceMs(): number {
+    const { arrivedMs, partialSinceMs } = this.input
+    const inputMs = partialSinceMs < 0 ? arrivedMs : partialSinceMs
+    return this.pendingOutput === 0 ? inputMs : Math.min(inputMs, this.clearMs)
+  }
+
+  /** Returns a buffer with room for `bytes` at `outputEnd`. Write there, then `commit`. Once closed, output is dropped. */
+  reserve(bytes: number): Buffer {
+    const chunk = this.chunk
+    if (chunk !== null && chunk.buffer.length - this.outputEnd >= bytes) return chunk.buffer
+    return this.reserveNew(bytes)
+  }
+
+  /** Accepts `bytes` of output, written at `outputEnd`. They are sent at the end of this turn. */
+  commit(bytes: number): void {
+    this.outputEnd += bytes
+    if (this.flushWaits) return
+    this.flushWaits = true
+    this.host.outputWaits(this)
+  }
+
+  /** Gives all committed output to the socket. */
+  flush(): void {
+    this.flushWaits = false
+    if (!this.isOpen) this.dropOutput()
+    else if (this.isEstablished && this.outputEnd > 0) this.sendChunk()
   }
 
   /** Answers a request. `serializeType` must be that of the request, because the client expects the same header format. */
@@ -460,11 +546,64 @@ export class Connection extends ConnectionMemory {
     if (pending === 0 && (this.pauses & Pause.TOTAL) !== 0) this.host.wake(this)
   }
 
-  protected override outputWaits(): void {
-    this.host.outputWaits(this)
+  private sendBacklog(): void {
+    const backlog = this.backlog
+    this.backlog = []
+    this.backlogBytes = 0
+    for (const { chunk, size } of backlog) this.give(chunk, size)
   }
 
-  protected override outputSent(): void {
+  private dropOutput(): void {
+    this.chunk?.release()
+    this.chunk = null
+    this.outputEnd = 0
+    for (const { chunk } of this.backlog) chunk.release()
+    this.backlog = []
+    this.backlogBytes = 0
+  }
+
+  private reserveNew(bytes: number): Buffer {
+    if (this.outputEnd > 0) {
+      if (this.isOpen) this.sendChunk()
+      else this.outputEnd = 0
+    }
+    this.chunk?.release()
+    this.chunk = this.host.pool.take(bytes)
+    return this.chunk.buffer
+  }
+
+  private sendChunk(): void {
+    const chunk = this.chunk!
+    const size = this.outputEnd
+    this.chunk = null
+    this.outputEnd = 0
+    if (this.isEstablished) {
+      this.give(chunk, size)
+      this.outputSent()
+    } else if (this.backlogBytes + size > this.host.limits.outputCloseBytes) chunk.release()
+    else {
+      this.backlog.push({ chunk, size })
+      this.backlogBytes += size
+    }
+  }
+
+  private give(chunk: OutputChunk, size: number): void {
+    const whole = chunk.buffer
+    const bytes = size === whole.length ? whole : whole.subarray(0, size)
+    this.writtenBytes += size
+    if (size > SMALL_OUTPUT || this.socket.pendingBytes === 0) {
+      this.host.pool.lend(chunk, this)
+      this.socket.write(bytes, chunk.release)
+    } else {
+      const copy = this.host.pool.copy(bytes)
+      chunk.release()
+      this.host.pool.lend(copy, this)
+      this.socket.write(copy.buffer, copy.release)
+    }
+  }
+
+  /** Called after the socket got bytes, to check how many of them are still pending. */
+  private outputSent(): void {
     const pending = this.socket.pendingBytes
     const { outputCloseBytes, outputPauseBytes } = this.host.limits
     if (pending > outputCloseBytes) this.abort('output_too_large')

@@ -16,7 +16,7 @@ import {
   trailerHolds,
 } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
-import type { LogPipeline } from '../commit-log/log-pipeline.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
 import { hasPlace } from '../commit-log/plausible-record.ts'
 import type { TailChunk } from '../commit-log/tail.ts'
 import {
@@ -37,7 +37,7 @@ interface ReplicaAppenderOptions {
 }
 
 interface ReplicaAppenderDeps {
-  log: LogPipeline
+  log: CommitLog
   checked: Pick<CheckedRanges, 'appendCopy'>
   /** Whether the queues have too many units that are not written yet. */
   queuesFull: () => boolean
@@ -59,7 +59,7 @@ const MALFORMED = -1
 export class ReplicaAppender implements ReplicaWriter {
   private readonly options: ReplicaAppenderOptions
   private readonly deps: ReplicaAppenderDeps
-  private readonly log: LogPipeline
+  private readonly log: CommitLog
   private readonly view = new RecordView()
   /** Collects the size and magic of a record that arrives in pieces. */
   private readonly head = Buffer.allocUnsafeSlow(RECORD_BLANK_MIN_SIZE)

@@ -1,5 +1,5 @@
 import type { RecordView } from '@apogee/protocol'
-import type { LogPipeline } from '../commit-log/log-pipeline.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
 import { ReadFor, type ReadOwner } from '../schedule/read-owner.ts'
 import type { ReadDone } from '../schedule/read-scheduler.ts'
 import type { CopyPurpose, LogReplication, ReplicaWriter } from './log-replication.ts'
@@ -29,7 +29,7 @@ export class ProgressListeners {
 }
 
 interface StoreReplicationDeps extends VerifiedReadsDeps {
-  log: LogPipeline
+  log: CommitLog
   replica: ReplicaWriter
   listeners: ProgressListeners
   /** Keeps retention from deleting the log from `offset` on. */
@@ -41,7 +41,7 @@ export class StoreReplication implements LogReplication {
   readonly fileSize: number
   readonly replica: ReplicaWriter
   private readonly deps: StoreReplicationDeps
-  private readonly log: LogPipeline
+  private readonly log: CommitLog
   private readonly verified: VerifiedReads
   private creditBytes = 0
   private creditedTo: number

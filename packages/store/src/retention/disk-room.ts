@@ -1,5 +1,5 @@
 import type { Disk } from '@apogee/env'
-import type { LogPipeline } from '../commit-log/log-pipeline.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import { logRefusal } from './retention.ts'
@@ -19,7 +19,7 @@ interface DiskRoomDeps {
   options: MessageStoreOptions
   disk: Disk
   log: StoreLogger
-  commitLog: Pick<LogPipeline, 'appended' | 'refusing' | 'reserveEnd' | 'written'>
+  commitLog: Pick<CommitLog, 'appended' | 'refusing' | 'reserveEnd' | 'written'>
   files: { readonly folder: string }
   /** Called when producers' messages begin or cease to be refused. */
   progress: () => void
