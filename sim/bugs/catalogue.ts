@@ -414,8 +414,8 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 30,
     what: 'a new leader asks nobody about transactions from before its term',
     file: `${BROKER}/transaction/transaction-checks.ts`,
-    find: 'return offset < 0 ? reader.queue.minOffset() : offset',
-    replace: 'return reader.queue.maxOffset',
+    find: 'return offset < 0 ? queue.minOffset() : offset',
+    replace: 'return queue.maxOffset',
   },
   {
     name: 'rollback-commits',

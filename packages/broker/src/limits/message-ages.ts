@@ -1,6 +1,6 @@
 import type { Clock } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
-import { ClockJumpDetector } from '../timer/core/clock-jump-detector.ts'
+import { ClockJumpDetector } from '../redelivery/clock-jump-detector.ts'
 
 const STEPS_MAX = 64
 /** A message whose store time cannot be read gets the age of a later one, at most this far away. */

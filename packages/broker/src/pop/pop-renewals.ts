@@ -1,7 +1,8 @@
 import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { APPEND_OK, type MessageStore, ROOM_FLOOR, UnreadableRecords } from '@apogee/store'
+import { APPEND_OK, type MessageStore, ROOM_FLOOR } from '@apogee/store'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
+import { SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import type { CheckPoint, PopQueue } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'
 import type { DoneWriter } from './done-writer.ts'
@@ -35,13 +36,12 @@ interface PopRenewalsDeps {
  */
 export class PopRenewals {
   private readonly deps: PopRenewalsDeps
-  /** The messages that cannot be read, by the pop time of their check point plus their queue offset. */
-  private readonly unread: UnreadableRecords
+  private readonly reader: SystemQueueReader
   private isRunning = false
 
   constructor(deps: PopRenewalsDeps) {
     this.deps = deps
-    this.unread = new UnreadableRecords(deps.clock)
+    this.reader = new SystemQueueReader(deps, 'serving')
   }
 
   /** Returns whether the log below `end` may be deleted. `points` have messages there, which are renewed. */
@@ -109,12 +109,9 @@ export class PopRenewals {
     for (const queueOffset of point.offsetsOf(~point.done)) {
       if ((point.copies?.get(queueOffset) ?? -1) >= end) continue
       const key = point.popTime + queueOffset
-      const record = await recordInFlight(store, point, queueOffset).catch((error: unknown) => {
-        this.unread.failed(key, error)
-        return this.unread.isLost(key) ? null : undefined
-      })
+      const read = recordInFlight(store, point, queueOffset)
+      const record = await this.reader.readAside(key, read, () => true).catch(() => undefined)
       if (record === undefined) continue
-      this.unread.forget(key)
       if (record !== null) records.set(queueOffset, record)
       else if (!reviveLog.isOver && inFlight.done(point, point.bitOf(queueOffset)) !== 0) {
         const { queueId, topic } = point.queue

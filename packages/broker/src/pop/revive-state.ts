@@ -1,17 +1,13 @@
 import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { isReviveTopic } from '@apogee/protocol'
-import {
-  APPEND_BUSY,
-  type AppendStatus,
-  type MessageStore,
-  UNREADABLE_START_MS,
-  UnreadableWait,
-} from '@apogee/store'
+import { APPEND_BUSY, type AppendStatus, type MessageStore } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { type AppendedRecord, appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
+import { QueueReplay } from '../redelivery/queue-replay.ts'
 import { verdictOf } from '../redelivery/retry-pauses.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
+import { SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import type { Fences } from '../subscription/fences.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { CheckPoint, OrderLock, type PopQueue } from './core/check-point.ts'
@@ -19,7 +15,6 @@ import type { InFlight } from './core/in-flight.ts'
 import { type OrderFields, type ReviveRecord, readReviveRecord } from './core/revive-records.ts'
 import { INVISIBLE_MAX_MS } from './pop-checks.ts'
 import { REVIVE_GROUP, type ReviveLog } from './revive-log.ts'
-import { ReviveReader } from './revive-reader.ts'
 
 const DISPATCH_POLL_MS = 5
 /** At most so many check points are written again in one turn of the event loop. */
@@ -69,7 +64,7 @@ interface RevivePlace {
  */
 export class ReviveState {
   private readonly deps: ReviveStateDeps
-  private readonly unread: UnreadableWait
+  private readonly reader: SystemQueueReader
   private isReading = false
   /** The queues of the revive topics that belong to earlier names of the cluster. */
   private oldQueues: readonly RevivePlace[] = []
@@ -81,7 +76,7 @@ export class ReviveState {
 
   constructor(deps: ReviveStateDeps) {
     this.deps = deps
-    this.unread = new UnreadableWait(deps, UNREADABLE_START_MS)
+    this.reader = new SystemQueueReader(deps, 'loading')
   }
 
   /** Reads all revive queues from their first unfinished record on, and moves the groups behind what they received. */
@@ -311,8 +306,8 @@ export class ReviveState {
     const { queueId, topic } = revivePlace
     const isOld = topic !== reviveLog.topic
     if (!isOld) inFlight.known(queueId, from)
-    const reader = new ReviveReader(
-      { store, pause: this.pause, unread: this.unread },
+    const replay = new QueueReplay(
+      { store, pause: this.pause, reader: this.reader },
       { topic, queueId },
       {
         awaited: (queueOffset, err) =>
@@ -343,7 +338,7 @@ export class ReviveState {
         },
       },
     )
-    await reader.read(from, () => this.isOver)
+    await replay.read(from, () => this.isOver)
   }
 
   /**

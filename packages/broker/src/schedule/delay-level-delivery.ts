@@ -5,17 +5,16 @@ import {
   type ConsumeQueue,
   isStored,
   NOT_KNOWN,
-  QueueUnits,
+  type QueueUnits,
   type QueueWaiter,
   type RecordDraft,
-  UNREADABLE_MAX_MS,
-  UnreadableWait,
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
 import type { CopyGate } from '../redelivery/copy-gate.ts'
 import { awaitAppendOutcome } from '../redelivery/late-record.ts'
 import type { RedeliveryStore } from '../redelivery/redelivery-deps.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
+import { SkippedRecord, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import type { DelayedRetries } from './delayed-retries.ts'
 import { type DueMessage, isDroppedOnPurpose } from './due-message.ts'
 import { LevelClock } from './level-clock.ts'
@@ -71,7 +70,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
   private readonly inFlightMax: () => number
   private readonly queue: ConsumeQueue
   private readonly deps: DeliveryDeps
-  private readonly units = new QueueUnits(UNITS)
+  private readonly reader: SystemQueueReader
   private readonly copies: LevelCopies
   /** The log below this offset is about to be deleted. */
   private renewsBelow = 0
@@ -79,7 +78,6 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
   private running = false
   /** Whether `awaitLateCopies` runs. */
   private isSettling = false
-  private readonly unread: UnreadableWait
   private timer: Timer | null = null
 
   constructor(
@@ -94,7 +92,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     this.copies = new LevelCopies(options.offset)
     this.queue = queue
     this.deps = deps
-    this.unread = new UnreadableWait(deps, UNREADABLE_MAX_MS)
+    this.reader = new SystemQueueReader(deps, 'serving')
   }
 
   /** All entries below this queue offset are delivered. delayOffset.json holds this value. */
@@ -206,10 +204,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     const room = this.inFlightMax() - this.inFlight
     if (room <= 0) return
     this.busy = true
-    this.queue.read(next, Math.min(UNITS, room), this.units, (error) => {
-      if (error === null) void this.deliverUnits()
-      else this.failed(error)
-    })
+    void this.deliverUnits(next, Math.min(UNITS, room))
   }
 
   /**
@@ -230,9 +225,9 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     this.deps.moved()
   }
 
-  private async deliverUnits(): Promise<void> {
+  private async deliverUnits(from: number, count: number): Promise<void> {
     try {
-      const sleepMs = await this.deliverDue()
+      const sleepMs = await this.deliverDue(await this.reader.entries(this.queue, from, count))
       this.busy = false
       if (sleepMs >= 0) this.sleep(sleepMs)
     } catch (error) {
@@ -244,8 +239,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
    * Delivers the entries that are due. Returns how long to sleep, ms; −1 when no timer is needed, because a new entry or an
    * acknowledgement continues the work.
    */
-  private async deliverDue(): Promise<number> {
-    const { units } = this
+  private async deliverDue(units: QueueUnits): Promise<number> {
     for (let i = 0; i < units.count; i++) {
       const queueOffset = units.firstOffset + i
       // A lost copy has moved `next` back, so the entries that were read are not the next ones any more.
@@ -279,16 +273,10 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
   ): Promise<number> {
     const { store, due, log, timers } = this.deps
     if (store.isBusyForCopy(size)) return RetryPause.STORE_BUSY_MS
-    let record: Buffer | null | undefined
-    try {
-      record = await store.readRecord(physicalOffset, size)
-      this.unread.wasRead()
-    } catch (error) {
-      if (!(await this.unread.isLost(queueOffset, error))) throw error
-    }
+    const record = await this.reader.readInOrder(physicalOffset, size)
     if (!this.running || queueOffset !== this.copies.next) return RETRY_MS
     if (this.deps.gate?.isClosed) return RETRY_MS
-    if (!record || !due.fill(store.draft, record)) {
+    if (record === null || record instanceof SkippedRecord || !due.fill(store.draft, record)) {
       this.drop(queueOffset, physicalOffset, record)
       return 0
     }
@@ -313,16 +301,16 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     return 0
   }
 
-  /** `record`: null when it is gone or damaged, `undefined` when it cannot be read at the moment. */
+  /** `record`: null when it is gone or damaged. */
   private drop(
     queueOffset: number,
     physicalOffset: number,
-    record: Buffer | null | undefined,
+    record: Buffer | SkippedRecord | null,
   ): void {
     const { level } = this
     const { due, log, store } = this.deps
     let reason: string = due.problem
-    if (record === undefined) reason = 'record_unreadable'
+    if (record instanceof SkippedRecord) reason = 'record_unreadable'
     else if (record === null) {
       reason = physicalOffset < store.minPhysicalOffset ? 'record_gone' : 'record_damaged'
     }

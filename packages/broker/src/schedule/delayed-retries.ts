@@ -8,7 +8,8 @@ import {
   RecordView,
   retryTopicOf,
 } from '@apogee/protocol'
-import { type ConsumeQueue, type MessageStore, QueueUnits } from '@apogee/store'
+import type { ConsumeQueue } from '@apogee/store'
+import { type RecordsStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import { type Origin, originOfRetry } from '../subscription/fences.ts'
 
 /** Records that are read at once. */
@@ -28,7 +29,7 @@ export interface DelayedRetry {
 }
 
 interface DelayedRetriesDeps {
-  store: Pick<MessageStore, 'readRecords'>
+  store: RecordsStore
   clock: Clock
   /** Returns the queue offset below which the level has delivered everything. */
   delivered: () => number
@@ -100,14 +101,10 @@ export class DelayedRetries {
   private async read(): Promise<void> {
     if (this.isComplete) return
     const { clock, store } = this.deps
-    const units = new QueueUnits(UNITS)
+    const reader = new SystemQueueReader(this.deps, 'serving')
     this.sweep()
     while (!this.isComplete && this.size < this.sizeMax) {
-      await new Promise<void>((resolve, reject) => {
-        this.queue.read(this.firstUnreadOffset, UNITS, units, (error) =>
-          error ? reject(error) : resolve(),
-        )
-      })
+      const units = await reader.entries(this.queue, this.firstUnreadOffset, UNITS)
       // Retention has deleted the entries, and the delivery has not passed them yet.
       if (units.count === 0) return
       const { count, firstOffset, physicalOffset: position, size } = units

@@ -1,7 +1,6 @@
 import type { Clock } from '@apogee/env'
+import { ClockJumpDetector } from '../redelivery/clock-jump-detector.ts'
 
-/** The wall clock was set if it moved by this much more or less than the monotonic clock between two looks. */
-const SET_MS = 100
 /** How many changes of the wall clock are remembered while messages of a level wait. Beyond that, the oldest is dropped. */
 const CHANGES_MAX = 64
 
@@ -27,14 +26,16 @@ export class LevelClock {
   private readonly clock: Clock
   private readonly delayMs: number
   private readonly changes: Change[] = []
-  /** Wall time minus monotonic time at the last look; null while no entry waits. */
-  private skewMs: number | null = null
+  private readonly jumps: ClockJumpDetector
+  /** Whether entries have been waiting since the last look. Otherwise a jump affects none. */
+  private hasWaited = false
   /** The end of the queue at the last look. */
   private end = 0
 
   constructor(clock: Clock, delayMs: number) {
     this.clock = clock
     this.delayMs = delayMs
+    this.jumps = new ClockJumpDetector(clock)
   }
 
   /**
@@ -44,19 +45,18 @@ export class LevelClock {
   detectClockJump(next: number, end: number): void {
     const { changes, clock } = this
     while (changes.length > 0 && changes[0]!.end <= next) changes.shift()
-    const nowMs = clock.wallMs()
-    const skewMs = nowMs - clock.monotonicMs()
-    const setMs = this.skewMs === null ? 0 : skewMs - this.skewMs
-    if (Math.abs(setMs) >= SET_MS) {
+    const setMs = this.jumps.detectJump()
+    if (this.hasWaited && setMs !== 0) {
+      const nowMs = clock.wallMs()
       this.add({ before: nowMs - setMs, after: nowMs, sureEnd: this.end, end })
     }
-    this.skewMs = skewMs
+    this.hasWaited = true
     this.end = end
   }
 
   /** Call this when no entry waits. `detectClockJump` need not be called until an entry waits again. */
   reset(): void {
-    this.skewMs = null
+    this.hasWaited = false
     this.changes.length = 0
   }
 

@@ -1,5 +1,6 @@
-import type { MessageStore, RecordDraft, RecordPlaces, UnreadableRecords } from '@apogee/store'
+import type { RecordDraft } from '@apogee/store'
 import type { AppendedRecord } from '../redelivery/late-record.ts'
+import type { RecordsStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import { movedBy } from './core/timer-progress.ts'
 import { flagsOfInfo, sizeOfInfo, type TimerTable } from './core/timer-table.ts'
 import type { DueTimer, WaitingTimers } from './core/waiting-timers.ts'
@@ -8,8 +9,6 @@ import type { DueTimer, WaitingTimers } from './core/waiting-timers.ts'
 export const BATCH_SIZE = 256
 /** A batch takes no further message once its records have this many bytes, because all of them are read at once. */
 export const BATCH_BYTES: number = 2 << 20
-
-export type RecordsStore = Pick<MessageStore, 'isLogReadable' | 'readRecord' | 'readRecords'>
 
 /** Messages that are being delivered: taken from the table, not acknowledged yet. */
 export class DueBatch {
@@ -71,10 +70,10 @@ export class DueBatch {
   }
 
   /** Reads the records of all messages. Those that cannot be read at the moment are `undefined`. */
-  async read(store: RecordsStore, unread: UnreadableRecords): Promise<void> {
+  async read(store: RecordsStore, reader: SystemQueueReader): Promise<void> {
     const { count, info, position, size } = this
     for (let i = 0; i < count; i++) size[i] = sizeOfInfo(info[i]!)
-    this.records = await readRecords(store, { count, position, size }, unread)
+    this.records = await reader.readBatch(store, { count, position, size })
   }
 
   /** Notes that the draft was appended for a message. */
@@ -118,35 +117,5 @@ export class DueBatch {
     this.info[i] = info
     this.bytes += sizeOfInfo(info)
     this.firstDueMs = Math.min(this.firstDueMs, dueMs)
-  }
-}
-
-/** Reads records of the log. Those that cannot be read at the moment are `undefined`, and noted in `unread`. */
-export async function readRecords(
-  store: RecordsStore,
-  places: RecordPlaces,
-  unread: UnreadableRecords,
-): Promise<(Buffer | null | undefined)[]> {
-  const { count, position, size } = places
-  try {
-    const records = await store.readRecords(places)
-    if (unread.size > 0) for (let i = 0; i < count; i++) unread.forget(position[i]!)
-    return records
-  } catch {
-    // One bad place of the disk must not hold up the others.
-    const records: (Buffer | null | undefined)[] = []
-    for (let i = 0; i < count; i++) {
-      try {
-        records.push(await store.readRecord(position[i]!, size[i]))
-        unread.forget(position[i]!)
-      } catch (error) {
-        records.push(undefined)
-        unread.failed(position[i]!, error)
-      }
-    }
-    // When no record can be read, the whole disk may have failed, and these places may be good.
-    const isAnyRead = await store.isLogReadable()
-    if (!isAnyRead) for (let i = 0; i < count; i++) unread.forget(position[i]!)
-    return records
   }
 }

@@ -7,14 +7,14 @@ import {
   NOT_KNOWN,
   type QueueWaiter,
   TIMER_RECALLS,
-  UnreadableRecords,
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
+import { ClockJumpDetector } from '../redelivery/clock-jump-detector.ts'
 import { awaitAppendOutcome } from '../redelivery/late-record.ts'
 import type { RedeliveryStore } from '../redelivery/redelivery-deps.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
+import { SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import { isDroppedOnPurpose } from '../schedule/due-message.ts'
-import { ClockJumpDetector } from './core/clock-jump-detector.ts'
 import type { TimerProgress } from './core/timer-progress.ts'
 import { flagsOfInfo, TimerTable } from './core/timer-table.ts'
 import { WaitingTimers } from './core/waiting-timers.ts'
@@ -71,7 +71,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   private readonly source: TimerQueue
   private readonly review: TimerReview
   private readonly clockJumps: ClockJumpDetector
-  private readonly unreadRecords: UnreadableRecords
+  private readonly reader: SystemQueueReader
   private readonly batches: DueBatch[] = []
   private readonly free: DueBatch[] = []
   /** Messages whose records cannot be read, or whose copies the store refuses. */
@@ -91,9 +91,9 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     this.progress = progress
     this.queue = queue
     this.clockJumps = new ClockJumpDetector(deps.clock)
-    this.unreadRecords = new UnreadableRecords(deps.clock)
+    this.reader = new SystemQueueReader(deps, 'serving')
     this.waiting = new WaitingTimers(deps.store.replication.fileSize)
-    const { clockJumps, unreadRecords: unread, waiting } = this
+    const { clockJumps, reader, waiting } = this
     const detectClockJump = (): void => this.detectClockJump()
     const moved = (): void => this.advanceProgress()
     const ended = (): void => this.wake()
@@ -105,8 +105,8 @@ export class TimerDelivery implements AckSink, QueueWaiter {
       detectClockJump,
       moved,
       progress,
+      reader,
       topics,
-      unread,
       waiting,
     })
     const { rolls } = this
@@ -115,7 +115,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
       detectClockJump()
       this.source.checkDelay(record)
     }
-    this.review = new TimerReview({ ...deps, foundDelay, topics, unread, waiting })
+    this.review = new TimerReview({ ...deps, foundDelay, reader, topics, waiting })
   }
 
   /** How many messages and recalls wait, or are being delivered. */
@@ -363,7 +363,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
 
   private async deliver(batch: DueBatch): Promise<void> {
     const { clock } = this.deps
-    await batch.read(this.deps.store, this.unreadRecords)
+    await batch.read(this.deps.store, this.reader)
     let sliceEndMs = clock.monotonicMs() + SLICE_MS
     let i = 0
     while (i < batch.count && this.isRunning) {
@@ -395,7 +395,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
 
   /** The record of a message whose time has come cannot be read. It is tried again, but not for ever. */
   private notRead(batch: DueBatch, i: number): void {
-    if (this.unreadRecords.isLost(batch.position[i]!)) this.drop(batch, i, 'record_unreadable')
+    if (this.reader.isLost(batch.position[i]!)) this.drop(batch, i, 'record_unreadable')
     else this.setAside(batch, i, { reason: 'read_failed' })
   }
 
@@ -406,7 +406,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
       { event: 'timer_message_dropped', physicalOffset, reason },
       'A timer message was dropped and will not be delivered',
     )
-    this.unreadRecords.forget(physicalOffset)
+    this.reader.forget(physicalOffset)
     this.done(batch, i)
   }
 
@@ -417,7 +417,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     const record = batch.records[i]
     if ((flagsOfInfo(batch.info[i]!) & TIMER_RECALLS) !== 0) {
       if (record) this.waiting.recalls.delete(message.recallOf(record))
-      else this.unreadRecords.forget(batch.position[i]!)
+      else this.reader.forget(batch.position[i]!)
       this.done(batch, i)
       return 0
     }

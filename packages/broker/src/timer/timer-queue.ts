@@ -5,16 +5,15 @@ import {
   type ConsumeQueue,
   isTimerCode,
   type MessageStore,
-  QueueUnits,
+  type QueueUnits,
   TIMER_DELAYS,
   TIMER_RECALLS,
   TIMER_ROLLED,
   timerFlags,
-  UNREADABLE_START_MS,
-  UnreadableWait,
 } from '@apogee/store'
+import type { ClockJumpDetector } from '../redelivery/clock-jump-detector.ts'
 import { RetryPause } from '../redelivery/retry-pauses.ts'
-import type { ClockJumpDetector } from './core/clock-jump-detector.ts'
+import { SkippedRecord, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import { type Candidate, ReplacedRecords } from './core/replaced-records.ts'
 import type { TimerProgress } from './core/timer-progress.ts'
 import type { WaitingTimers } from './core/waiting-timers.ts'
@@ -59,17 +58,16 @@ export class TimerQueue {
   readFrom: number = Number.POSITIVE_INFINITY
   private readonly queue: ConsumeQueue
   private readonly deps: TimerQueueDeps
-  private readonly units = new QueueUnits(UNITS)
+  private readonly reader: SystemQueueReader
   private readonly replaced = new ReplacedRecords()
   private loaded: () => void = () => {}
   private isStopped = false
   private timer: Timer | null = null
-  private readonly unread: UnreadableWait
 
   constructor(queue: ConsumeQueue, deps: TimerQueueDeps) {
     this.queue = queue
     this.deps = deps
-    this.unread = new UnreadableWait(deps, UNREADABLE_START_MS)
+    this.reader = new SystemQueueReader(deps, 'loading')
     this.readsSinceMs = deps.clock.monotonicMs()
   }
 
@@ -176,12 +174,7 @@ export class TimerQueue {
   private readonly read = (): void => {
     if (this.isStopped) return
     if (this.next >= this.queue.maxOffset) return this.finish()
-    this.queue.read(this.next, UNITS, this.units, (error) => {
-      if (error !== null) return this.failed(error)
-      // Retention has deleted entries that were about to be read.
-      if (this.units.count === 0) this.next = Math.max(this.next + 1, this.queue.minOffset())
-      this.loadUnits().then(() => this.deps.clock.soon(this.read), this.failed)
-    })
+    this.loadUnits().then(() => this.deps.clock.soon(this.read), this.failed)
   }
 
   private finish(): void {
@@ -214,10 +207,10 @@ export class TimerQueue {
     while (!this.isStopped) {
       try {
         const record = await store.readRecord(position, size)
-        this.unread.wasRead()
+        this.reader.wasRead()
         return record
       } catch (err) {
-        const isLost = await this.unread.isLost(position, err)
+        const isLost = await this.reader.skips(position, err)
         log.error(
           { event: 'timer_record_read_failed', physicalOffset: position, isLost, err },
           'A timer message could not be read to check whether a newer copy replaces it; it may be delivered twice',
@@ -242,7 +235,9 @@ export class TimerQueue {
 
   private async loadUnits(): Promise<void> {
     const { progress, waiting } = this.deps
-    const { units } = this
+    const units = await this.reader.entries(this.queue, this.next, UNITS)
+    // Retention has deleted entries that were about to be read.
+    if (units.count === 0) this.next = Math.max(this.next + 1, this.queue.minOffset())
     let batch = new Map<number, Buffer | null>()
     for (let i = 0; i < units.count; i++) {
       const position = units.physicalOffset[i]!
@@ -252,7 +247,7 @@ export class TimerQueue {
         this.readFrom = Math.min(this.readFrom, position)
         let code = units.tagsCode[i]!
         const isKnown = isTimerCode(code) && (timerFlags(code) & READ_FLAGS) === 0
-        if (!isTimerCode(code) && !batch.has(position)) batch = await this.readBatch(i)
+        if (!isTimerCode(code) && !batch.has(position)) batch = await this.readBatch(units, i)
         if (!isKnown) code = await this.readCode(queueOffset, position, size, code, batch)
         const dueMs = progress.dueOf(queueOffset, code)
         const isDone = code === 0 || progress.covers(queueOffset, dueMs)
@@ -266,8 +261,7 @@ export class TimerQueue {
    * Reads the records of the next entries that Apache's broker has written, by position. No timer is delivered until all
    * of them are read, and a store can have millions. After an error they are null, and `readCode` handles each by itself.
    */
-  private async readBatch(first: number): Promise<Map<number, Buffer | null>> {
-    const { units } = this
+  private async readBatch(units: QueueUnits, first: number): Promise<Map<number, Buffer | null>> {
     const position: number[] = []
     const size: number[] = []
     const end = Math.min(units.count, first + BATCH_SIZE)
@@ -294,20 +288,17 @@ export class TimerQueue {
     known: number,
     batch: ReadonlyMap<number, Buffer | null>,
   ): Promise<number> {
-    const { message, progress, store, waiting } = this.deps
-    let record: Buffer | null
-    try {
-      record = batch.get(position) ?? (await store.readRecord(position, size))
-      this.unread.wasRead()
-    } catch (err) {
-      if (!(await this.unread.isLost(position, err))) throw err
+    const { message, progress, waiting } = this.deps
+    if (batch.get(position)) this.reader.wasRead()
+    const record = batch.get(position) ?? (await this.reader.readInOrder(position, size))
+    if (record instanceof SkippedRecord) {
       const isKnown = isTimerCode(known)
       this.deps.log.error(
         {
           event: isKnown ? 'timer_record_read_failed' : 'timer_message_dropped',
           physicalOffset: position,
           reason: 'record_unreadable',
-          err,
+          err: record.error,
         },
         isKnown
           ? 'A timer record could not be read; a message that it recalls or replaces may still be delivered'

@@ -1,14 +1,9 @@
 import type { Clock, Timer } from '@apogee/env'
-import {
-  TIMER_DELAYS,
-  TIMER_RECALLS,
-  TIMER_ROLLED,
-  timerFlags,
-  type UnreadableRecords,
-} from '@apogee/store'
+import { TIMER_DELAYS, TIMER_RECALLS, TIMER_ROLLED, timerFlags } from '@apogee/store'
 import { RetryPause } from '../redelivery/retry-pauses.ts'
+import type { RecordsStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import type { WaitingTimers } from './core/waiting-timers.ts'
-import { BATCH_BYTES, BATCH_SIZE, type RecordsStore, readRecords } from './due-batch.ts'
+import { BATCH_BYTES, BATCH_SIZE } from './due-batch.ts'
 import type { TimerMessage } from './timer-message.ts'
 import type { TimerTopics } from './timer-topics.ts'
 
@@ -20,7 +15,7 @@ export interface TimerReviewDeps {
   clock: Clock
   message: TimerMessage
   topics: TimerTopics
-  unread: UnreadableRecords
+  reader: SystemQueueReader
   waiting: WaitingTimers
   /** Called for each message that waits for a delay. */
   foundDelay: (record: Buffer) => void
@@ -63,7 +58,7 @@ export class TimerReview {
   }
 
   private async read(position: Float64Array, size: Int32Array, uncounted: number): Promise<void> {
-    const { message, store, topics, unread } = this.deps
+    const { message, reader, store, topics } = this.deps
     let left = 0
     for (let from = 0, to = 0; from < position.length; from = to) {
       const toMax = Math.min(position.length, from + BATCH_SIZE)
@@ -73,10 +68,10 @@ export class TimerReview {
         position: position.subarray(from, to),
         size: size.subarray(from, to),
       }
-      const records = await readRecords(store, places, unread)
+      const records = await reader.readBatch(store, places)
       if (this.isStopped) return
       for (const [i, record] of records.entries()) {
-        if (record === undefined && !unread.isLost(position[from + i]!)) {
+        if (record === undefined && !reader.isLost(position[from + i]!)) {
           position[left] = position[from + i]!
           size[left++] = size[from + i]!
         }

@@ -8,14 +8,14 @@ import {
   NOT_KNOWN,
   TIMER_DELAYS,
   TIMER_RECALLS,
-  type UnreadableRecords,
 } from '@apogee/store'
 import { awaitAppendOutcome } from '../redelivery/late-record.ts'
+import type { RecordsStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import { isDroppedOnPurpose } from '../schedule/due-message.ts'
 import type { TimerProgress } from './core/timer-progress.ts'
 import { flagsOfInfo, TimerTable } from './core/timer-table.ts'
 import { extraDelayMs, type WaitingTimers } from './core/waiting-timers.ts'
-import { DueBatch, type RecordsStore } from './due-batch.ts'
+import { DueBatch } from './due-batch.ts'
 import { queueOffsetOf, storeTimeOf, type TimerMessage } from './timer-message.ts'
 import type { TimerTopics } from './timer-topics.ts'
 
@@ -41,7 +41,7 @@ export interface TimerRollsDeps {
   message: TimerMessage
   progress: TimerProgress
   topics: TimerTopics
-  unread: UnreadableRecords
+  reader: SystemQueueReader
   waiting: WaitingTimers
   /** Notices when the wall clock was set. */
   detectClockJump: () => void
@@ -204,7 +204,7 @@ export class TimerRolls implements AckSink {
     })
     let i = 0
     try {
-      await batch.read(this.deps.store, this.deps.unread)
+      await batch.read(this.deps.store, this.deps.reader)
       this.deps.detectClockJump()
       while (i < batch.count && !this.isStopped && this.writeOne(i)) i++
     } finally {
@@ -217,11 +217,11 @@ export class TimerRolls implements AckSink {
   }
 
   private writeOne(i: number): boolean {
-    const { log, message, store, topics, unread, waiting } = this.deps
+    const { log, message, reader, store, topics, waiting } = this.deps
     const { batch } = this
     const record = batch.records[i]
     const position = batch.position[i]!
-    if (record === undefined && !unread.isLost(position)) {
+    if (record === undefined && !reader.isLost(position)) {
       // The other messages are written anew without this one, because their file is about to be deleted.
       this.left.add(position)
       this.putBack(i)
@@ -238,7 +238,7 @@ export class TimerRolls implements AckSink {
         { event: 'timer_message_dropped', physicalOffset: position, reason },
         'A timer message was dropped and will not be delivered',
       )
-      unread.forget(position)
+      reader.forget(position)
       waiting.done(position)
       batch.open--
       return true

@@ -1,6 +1,6 @@
 import type { Timer } from '@apogee/env'
 import { MessageConst, type MessageExt, PermName, SystemTopic } from '@apogee/protocol'
-import { type QueueWaiter, UnreadableRecords } from '@apogee/store'
+import type { ConsumeQueue, QueueWaiter } from '@apogee/store'
 import type { ProducerChannels } from '../clients/recent-producers.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
@@ -11,6 +11,7 @@ import {
   appendDraftCopy,
   appendUntilKnown,
 } from '../redelivery/stored-appends.ts'
+import { SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import { TRANSACTION_GROUP } from '../subscription/subscription-group-manager.ts'
 import { isDeletedSince } from '../topic/own-topic.ts'
 import { ApacheCopies } from './apache-copies.ts'
@@ -22,7 +23,6 @@ import { OP_TAG, parseOpBody } from './core/op-body.ts'
 import { readHalf } from './half-record.ts'
 import type { IdentityTurns } from './identity-turns.ts'
 import type { OpWriter } from './op-writer.ts'
-import { QueueReader } from './queue-reader.ts'
 import type { TransactionCounters } from './transaction-counters.ts'
 import { draftDiscarded, draftRenewed } from './transaction-drafts.ts'
 
@@ -43,7 +43,7 @@ interface StoredHalf {
 
 export interface TransactionChecksDeps extends RedeliveryDeps {
   config: BrokerConfig
-  store: RedeliveryStore<'consumeQueue' | 'expiringBelow'>
+  store: RedeliveryStore<'consumeQueue' | 'expiringBelow' | 'isLogReadable'>
   recentProducers: ProducerChannels
   offsets: ConsumerOffsetManager
   turns: IdentityTurns
@@ -61,8 +61,8 @@ export interface TransactionChecksDeps extends RedeliveryDeps {
 export class TransactionChecks implements QueueWaiter {
   readonly ledger: HalfLedger
   private readonly deps: TransactionChecksDeps
-  private readonly halves: QueueReader
-  private readonly decisions: QueueReader
+  private readonly halves: ConsumeQueue
+  private readonly decisions: ConsumeQueue
   private readonly apacheCopies: ApacheCopies
   private timer: Timer | null = null
   private running: Promise<void> | null = null
@@ -70,21 +70,20 @@ export class TransactionChecks implements QueueWaiter {
   private isStopped = false
   /** Whether a round runs, or waits for its turn, that frees a file of the log. */
   private isReleasing = false
-  private readonly unread: UnreadableRecords
+  private readonly reader: SystemQueueReader
 
   constructor(deps: TransactionChecksDeps) {
     const { config, offsets, store } = deps
     this.deps = deps
-    this.unread = new UnreadableRecords(deps.clock)
-    const reading = { clock: deps.clock, store: { readRecord: this.readRecord } }
-    this.halves = new QueueReader(store.consumeQueue(HALF, 0), reading)
-    this.decisions = new QueueReader(store.consumeQueue(OP, 0), reading)
-    const start = (topic: string, reader: QueueReader): number => {
+    this.reader = new SystemQueueReader(deps, 'serving')
+    this.halves = store.consumeQueue(HALF, 0)
+    this.decisions = store.consumeQueue(OP, 0)
+    const start = (topic: string, queue: ConsumeQueue): number => {
       const offset = offsets.queryOffset(TRANSACTION_GROUP, topic, 0)
-      return offset < 0 ? reader.queue.minOffset() : offset
+      return offset < 0 ? queue.minOffset() : offset
     }
     const { transactionsPendingMax } = config.values
-    this.apacheCopies = new ApacheCopies(this.halves.queue.maxOffset, transactionsPendingMax)
+    this.apacheCopies = new ApacheCopies(this.halves.maxOffset, transactionsPendingMax)
     const progress = { progress: start(HALF, this.halves), opProgress: start(OP, this.decisions) }
     this.ledger = new HalfLedger(progress, {
       pendingMax: transactionsPendingMax,
@@ -97,7 +96,7 @@ export class TransactionChecks implements QueueWaiter {
 
   start(): void {
     this.isStarted = true
-    for (const { queue } of [this.halves, this.decisions]) queue.waiter = this
+    for (const queue of [this.halves, this.decisions]) queue.waiter = this
     // Read the queues at once, not only after transactionCheckInterval: a producer may repeat a decision from before the
     // restart, and the ledger must recognise it.
     void this.scan().then(() => this.sleep())
@@ -108,7 +107,7 @@ export class TransactionChecks implements QueueWaiter {
     this.isStopped = true
     this.timer?.cancel()
     this.timer = null
-    for (const { queue } of [this.halves, this.decisions]) {
+    for (const queue of [this.halves, this.decisions]) {
       if (queue.waiter === this) queue.waiter = null
     }
     while (this.running !== null) await this.running
@@ -138,15 +137,9 @@ export class TransactionChecks implements QueueWaiter {
   }
 
   /** A record that has been unreadable for UNREADABLE_MAX_MS is skipped when it holds up the deletion of a file. */
-  private readonly readRecord = async (position: number, size = 0): Promise<Buffer | null> => {
-    const { unread } = this
-    const record = await this.deps.store.readRecord(position, size).catch((error: unknown) => {
-      unread.failed(position, error)
-      if (!this.isReleasing || !unread.isLost(position)) throw error
-      return null
-    })
-    unread.forget(position)
-    return record
+  private async messageAt(position: number, size = 0): Promise<MessageExt | null> {
+    const read = this.deps.store.readRecord(position, size)
+    return readMessage(await this.reader.readAside(position, read, () => this.isReleasing))
   }
 
   private async alone(work: () => Promise<void>): Promise<void> {
@@ -184,8 +177,8 @@ export class TransactionChecks implements QueueWaiter {
 
   private hasWork(): boolean {
     const { ledger } = this
-    if (ledger.progress < this.halves.queue.maxOffset) return true
-    return ledger.opProgress < this.decisions.queue.maxOffset
+    if (ledger.progress < this.halves.maxOffset) return true
+    return ledger.opProgress < this.decisions.maxOffset
   }
 
   /**
@@ -194,7 +187,7 @@ export class TransactionChecks implements QueueWaiter {
    */
   private async read(): Promise<boolean> {
     this.fit()
-    const opEnd = this.decisions.queue.maxOffset
+    const opEnd = this.decisions.maxOffset
     await this.readOps(opEnd)
     await this.readHalves()
     this.advance()
@@ -202,7 +195,7 @@ export class TransactionChecks implements QueueWaiter {
   }
 
   private fit(): void {
-    const range = ({ queue }: QueueReader): { min: number; max: number } => {
+    const range = (queue: ConsumeQueue): { min: number; max: number } => {
       return { min: queue.minOffset(), max: queue.maxOffset }
     }
     const before = this.ledger.progress
@@ -217,11 +210,13 @@ export class TransactionChecks implements QueueWaiter {
 
   private async readOps(end: number): Promise<void> {
     const { ledger } = this
-    await this.decisions.each(
+    await this.reader.each(
+      this.decisions,
       () => ledger.opScanned,
       end,
-      async (offset, message) => {
-        const op = await message()
+      async (offset, position, size) => {
+        await this.reader.pace()
+        const op = await this.messageAt(position, size)
         if (op === null)
           this.deps.log.error(
             { event: 'transaction_op_read_failed', offset },
@@ -235,25 +230,24 @@ export class TransactionChecks implements QueueWaiter {
 
   private async readHalves(): Promise<void> {
     const { ledger } = this
-    const end = this.halves.queue.maxOffset
-    await this.halves.each(
+    const end = this.halves.maxOffset
+    await this.reader.each(
+      this.halves,
       () => ledger.scanned,
       end,
-      (offset, message) => {
+      (offset, position, size) => {
         if (ledger.isKnown(offset)) {
           ledger.skipOffset()
           return true
         }
-        return !ledger.isFull && this.readHalf(offset, message)
+        return !ledger.isFull && this.readHalf(offset, position, size)
       },
     )
   }
 
-  private async readHalf(
-    offset: number,
-    message: () => Promise<MessageExt | null>,
-  ): Promise<boolean> {
-    const record = await message()
+  private async readHalf(offset: number, position: number, size: number): Promise<boolean> {
+    await this.reader.pace()
+    const record = await this.messageAt(position, size)
     const half = record === null ? null : readHalf(record, this.deps.clock.monotonicMs())
     if (record !== null && half?.offset === offset) {
       const older = this.apacheCopies.replacedBy(half, record, this.ledger)
@@ -336,7 +330,7 @@ export class TransactionChecks implements QueueWaiter {
     if (this.ledger.find(half.identity) !== half) return null
     // A copy whose sync has timed out is not readable yet, and must not be mistaken for a deleted one.
     if (half.physicalOffset >= this.deps.store.watermarks.confirmed) return null
-    const message = readMessage(await this.readRecord(half.physicalOffset))
+    const message = await this.messageAt(half.physicalOffset)
     const isCommitted =
       message !== null && (await this.deps.lookup.isCommitted(half, message, true))
     return { isCommitted, message }

@@ -37,6 +37,7 @@ export interface TransactionDeps extends RedeliveryDeps {
   store: RedeliveryStore<
     | 'consumeQueue'
     | 'expiringBelow'
+    | 'isLogReadable'
     | 'maxOffset'
     | 'maxPhysicalOffset'
     | 'minOffset'

@@ -7,16 +7,15 @@ import {
   type ConsumeQueue,
   type MessageStore,
   ROOM_FLOOR,
-  UNREADABLE_START_MS,
-  UnreadableWait,
 } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { REVIVE_GROUP } from '../../pop/revive-log.ts'
-import { ReviveReader } from '../../pop/revive-reader.ts'
 import type { LongPolling, QueueWatcher } from '../../pull/long-polling.ts'
 import { appendedTo, awaitAppendOutcome } from '../../redelivery/late-record.ts'
 import { draftNew } from '../../redelivery/message-drafts.ts'
+import { QueueReplay } from '../../redelivery/queue-replay.ts'
 import { StoredPromise } from '../../redelivery/stored-appends.ts'
+import { SystemQueueReader } from '../../redelivery/system-queue-reader.ts'
 import type { LoggedDeletions } from '../../replication/slave/logged-deletions.ts'
 import { type Fence, readFence } from '../../subscription/fence-record.ts'
 import type { Fences } from '../../subscription/fences.ts'
@@ -63,7 +62,7 @@ export type AppendedFence =
  */
 export class FenceLog implements QueueWatcher {
   private readonly deps: FenceLogDeps
-  private readonly unread: UnreadableWait
+  private readonly reader: SystemQueueReader
   private queue: ConsumeQueue | null = null
   /** Queue offset of the next record to read. */
   private next = 0
@@ -78,7 +77,7 @@ export class FenceLog implements QueueWatcher {
 
   constructor(deps: FenceLogDeps) {
     this.deps = deps
-    this.unread = new UnreadableWait(deps, UNREADABLE_START_MS)
+    this.reader = new SystemQueueReader(deps, 'loading')
   }
 
   /** Reads the fences that are in their queue, and follows the queue from then on. Never rejects. */
@@ -199,8 +198,8 @@ export class FenceLog implements QueueWatcher {
     const { clock, fences, log, store } = this.deps
     this.watch()
     const pause = (ms: number): Promise<void> => (ms === 0 ? Promise.resolve() : sleep(clock, ms))
-    const reader = new ReviveReader(
-      { store, pause, unread: this.unread },
+    const replay = new QueueReplay(
+      { store, pause, reader: this.reader },
       { topic: TOPIC, queueId: 0 },
       {
         awaited: (queueOffset, err) =>
@@ -224,7 +223,7 @@ export class FenceLog implements QueueWatcher {
         passed: (end) => (this.next = end),
       },
     )
-    await reader.read(this.next, () => this.isClosed)
+    await replay.read(this.next, () => this.isClosed)
     if (this.isClosed || this.recent.length === 0) return
     this.recent = this.unapplied
   }

@@ -1,18 +1,12 @@
-import { asPromise } from '@apogee/env'
 import { inspectRecord, RECORD_OK, RecordView } from '@apogee/protocol'
-import {
-  type ConsumeQueue,
-  type MessageStore,
-  QueueUnits,
-  type UnreadableWait,
-} from '@apogee/store'
-import { RetryPause } from '../redelivery/retry-pauses.ts'
+import type { MessageStore, QueueUnits } from '@apogee/store'
+import { RetryPause } from './retry-pauses.ts'
+import type { SystemQueueReader } from './system-queue-reader.ts'
 
 const COUNT_MAX = 800
 const BYTES_MAX = 1024 * 1024
 
-/** Gets what a ReviveReader finds. */
-export interface ReviveVisitor {
+interface ReplayVisitor {
   /** Called for each record. */
   visit: (
     body: string,
@@ -27,13 +21,13 @@ export interface ReviveVisitor {
   passed: (queueOffset: number) => void
 }
 
-interface ReviveReaderDeps {
+interface QueueReplayDeps {
   store: Pick<
     MessageStore,
     'consumeQueue' | 'getMessage' | 'maxOffset' | 'minOffset' | 'readRecords'
   >
   pause: (ms: number) => Promise<void>
-  unread: UnreadableWait
+  reader: SystemQueueReader
 }
 
 /**
@@ -41,10 +35,10 @@ interface ReviveReaderDeps {
  * can take seconds to refuse a bad place, and each block with this place would fail. So after a failure the reader
  * takes single records, and twice as many after each success.
  */
-export class ReviveReader {
-  private readonly deps: ReviveReaderDeps
+export class QueueReplay {
+  private readonly deps: QueueReplayDeps
   private readonly place: { readonly topic: string; readonly queueId: number }
-  private readonly visitor: ReviveVisitor
+  private readonly visitor: ReplayVisitor
   private readonly view = new RecordView()
   private offset = 0
   /** How many records to read at once. */
@@ -52,9 +46,9 @@ export class ReviveReader {
   private awaitedOffset = -1
 
   constructor(
-    deps: ReviveReaderDeps,
+    deps: QueueReplayDeps,
     place: { topic: string; queueId: number },
-    visitor: ReviveVisitor,
+    visitor: ReplayVisitor,
   ) {
     this.deps = deps
     this.place = place
@@ -86,18 +80,18 @@ export class ReviveReader {
     if (body !== null) this.visitRecords(body)
     if (next > this.offset) {
       this.offset = next
-      this.deps.unread.wasRead()
+      this.deps.reader.wasRead()
     } else this.count = 1
   }
 
   /** Reads only `count` records, and not the whole block of the log around them. */
   private async readRecords(): Promise<void> {
-    const { pause, store, unread } = this.deps
+    const { pause, reader, store } = this.deps
     const { queueId, topic } = this.place
-    const units = new QueueUnits(this.count)
+    let units: QueueUnits
     let records: (Buffer | null)[]
     try {
-      await readUnits(store.consumeQueue(topic, queueId), this.offset, units)
+      units = await reader.entries(store.consumeQueue(topic, queueId), this.offset, this.count)
       const { count, physicalOffset: position, size } = units
       records = await store.readRecords({ count, position, size })
     } catch (error) {
@@ -105,7 +99,7 @@ export class ReviveReader {
     }
     // Retention has deleted the records.
     if (units.count === 0) return pause(RetryPause.READ_FAILED_MS)
-    unread.wasRead()
+    reader.wasRead()
     this.count = Math.min(COUNT_MAX, this.count * 2)
     for (const [i, record] of records.entries()) {
       if (record !== null) this.visitRecords(record)
@@ -120,7 +114,7 @@ export class ReviveReader {
       this.count = 1
       return
     }
-    if (await this.deps.unread.isLost(offset, error)) {
+    if (await this.deps.reader.skips(offset, error)) {
       this.visitor.lost(offset, error)
       this.offset++
       return
@@ -139,9 +133,4 @@ export class ReviveReader {
       visitor.visit(text, { queueOffset, physicalOffset }, storeTimestamp)
     }
   }
-}
-
-/** Reads as many units as there is room for. Rejects with a DiskError. */
-function readUnits(queue: ConsumeQueue, from: number, units: QueueUnits): Promise<void> {
-  return asPromise((done) => queue.read(from, units.capacity, units, done))
 }
