@@ -1,7 +1,6 @@
 // Walks through incidents, each from the red overview to the fix. APOGEE_SCREENSHOTS names a folder for a picture of
 // each step.
 import { deepEqual, equal } from 'node:assert/strict'
-import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { startApogee } from '../harness/apogee.ts'
 import { endAllProcesses, temporaryFolder } from '../harness/processes.ts'
@@ -20,8 +19,7 @@ after(async () => {
 
 async function step(visitor: Visitor, name: string, text: string | RegExp): Promise<void> {
   await visitor.sees(text)
-  const folder = process.env['APOGEE_SCREENSHOTS']
-  if (folder) await visitor.page.screenshot({ path: join(folder, `${name}.png`), fullPage: true })
+  await visitor.screenshot(name)
   await visitor.check()
 }
 

@@ -46,12 +46,12 @@ test('the console names saturated disks and links, their readers, and cuts, in b
     'Sends do not wait for this replica.',
   ])
     await visitor.sees(text)
-  await visitor.check()
+  await visitor.checkWidths('load-cluster')
   await visitor.follow('Overview')
   await visitor.sees(/cannot connect to .* the group cannot elect another one/)
   await visitor.sees(/Its disk is saturated and delays sends/)
   await visitor.sees(/has a saturated link to/)
-  await visitor.check()
+  await visitor.checkWidths('load-overview')
 
   const viewport = { width: 390, height: 844 }
   const phone = await Visitor.arrive(browser, url, { locale: 'zh-CN', viewport })

@@ -7,6 +7,7 @@ import { ADMIN } from '../access/conf.ts'
 import type { Cluster } from '../harness/cluster.ts'
 import { endAllProcesses } from '../harness/processes.ts'
 import { type Scene, startRaft } from './clusters.ts'
+import { testLayout } from './layout.ts'
 import { startChromium, Visitor } from './visitor.ts'
 import { testWalk } from './walk.ts'
 
@@ -25,17 +26,23 @@ after(async () => {
 describe('by keyboard', () =>
   testWalk(() => ({ scene, browser }), { prefix: 'keys', isApache: false, usesKeyboard: true }))
 
+describe('with long names', () => testLayout(() => ({ scene, browser })))
+
 async function checkOutageNotices(member: string): Promise<void> {
   await scene.topic('invoices', 1)
   const phone = await Visitor.arrive(browser, scene.url, { viewport: { width: 390, height: 844 } })
   await phone.logIn(ADMIN)
-  await phone.sees(/^Replication: /)
+  const summary = /^\d+ notices?: .*Replication/
+  await phone.sees(summary)
   await phone.sees('The results are incomplete')
   await phone.check()
-  ok(
-    (await phone.page.locator('.tiles').boundingBox())!.y < 844 / 2,
-    'the figures begin in the upper half of the screen',
-  )
+  await phone.screenshot('outage-collapsed')
+  const { y } = (await phone.page.locator('.tiles').boundingBox())!
+  ok(y < 844 / 3, `the figures begin at ${y} px, below the first third of the screen`)
+  await phone.page.getByText(summary).click()
+  await phone.sees(/^Its leader cannot reach /)
+  await phone.check()
+  await phone.screenshot('outage-expanded')
   await scene.idleGroup('archive', 'invoices')
   await phone.open('groups/archive')
   await phone.page.getByText('The results are incomplete: Charts', { exact: true }).click()

@@ -11,6 +11,7 @@ import {
   type Page,
 } from 'playwright-core'
 import type { Keys } from '../harness/raw-client.ts'
+import { findClipped } from './clipping.ts'
 import { WAIT_MS } from './clusters.ts'
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
@@ -25,6 +26,7 @@ const OFFLINE = [
 ]
 /** No page has so many controls before one that a test wants. */
 const TABS_MAX = 300
+export const WIDTHS: readonly number[] = [390, 1280]
 
 export function startChromium(): Promise<Browser> {
   const folders = (process.env['PATH'] ?? '').split(delimiter)
@@ -164,27 +166,34 @@ export class Visitor {
     return readFileSync(await download.path(), 'utf8')
   }
 
-  /** Asserts that axe finds nothing in the view, that it is not wider than the window, and that nothing has failed. */
+  /** Asserts that axe finds nothing in the view, that nothing is clipped, and that nothing has failed. */
   async check(): Promise<void> {
     const { page } = this
+    const clipped = await findClipped(page)
     if ((await page.evaluate('typeof axe')) === 'undefined') await page.evaluate(AXE)
     const { violations } = await page.evaluate<{
       violations: { id: string; nodes: { html: string }[] }[]
     }>('axe.run({ resultTypes: ["violations"], preload: false })')
     const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0]!.html}`)
-    const isTooWide = await page.evaluate('document.documentElement.scrollWidth > innerWidth')
     deepEqual(
-      { view: page.url(), found, isTooWide, faults: this.faults },
-      { view: page.url(), found: [], isTooWide: false, faults: [] },
+      { view: page.url(), found, clipped, faults: this.faults },
+      { view: page.url(), found: [], clipped: [], faults: [] },
     )
   }
 
   /** Runs `check` at the widths of a phone and of a laptop. */
-  async checkWidths(): Promise<void> {
-    for (const width of [390, 1280]) {
+  async checkWidths(name?: string): Promise<void> {
+    for (const width of WIDTHS) {
       await this.page.setViewportSize({ width, height: 844 })
       await this.check()
+      if (name !== undefined) await this.screenshot(`${name}-${width}`)
     }
+  }
+
+  /** Saves a picture of the page if APOGEE_SCREENSHOTS names a folder. */
+  async screenshot(name: string): Promise<void> {
+    const folder = process.env['APOGEE_SCREENSHOTS']
+    if (folder) await this.page.screenshot({ path: join(folder, `${name}.png`), fullPage: true })
   }
 
   private async activate(control: Locator, key: string): Promise<void> {

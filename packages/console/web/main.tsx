@@ -1,5 +1,6 @@
 import { render } from 'preact'
 import { App } from './app.tsx'
+import { phoneScreen } from './lib/layout.ts'
 import { currentRoute } from './lib/route.ts'
 import { events, state, update } from './lib/state.ts'
 
@@ -32,5 +33,6 @@ addEventListener('keydown', (event) => {
 })
 
 matchMedia('(prefers-color-scheme: dark)').addEventListener('change', draw)
+phoneScreen.addEventListener('change', draw)
 events.addEventListener('change', draw)
 draw()

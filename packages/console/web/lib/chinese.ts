@@ -113,6 +113,7 @@ export const chinese = {
 
   // Overview
   Problems: '问题',
+  '{n} {n|notice|notices}: {subjects}': '{n} 条提示：{subjects}',
   NameServer: 'NameServer',
   Clock: '时钟',
   Retention: '消息保留',
@@ -293,6 +294,11 @@ export const chinese = {
   'From offset': '起始位点（0 为最早）',
   'SQL92 condition on properties': '属性的 SQL92 条件',
   'Columns and Protobuf': '列与 Protobuf',
+  Filters: '筛选条件',
+  'Filters ({n} set)': '筛选条件（已设 {n} 项）',
+  'Protobuf (guessed)': 'Protobuf（推测）',
+  'Protobuf was guessed without a schema. Fields are numbered, and values may be misread.':
+    'Protobuf 格式是在没有结构定义的情况下推测的。字段以编号显示，取值可能有误。',
   'Protobuf schema': 'Protobuf 结构定义',
   'Body fields': '消息体字段',
   'Example: {example}': '示例：{example}',

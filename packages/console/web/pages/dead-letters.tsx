@@ -11,7 +11,7 @@ import { Badge, Card, Check, Input, Page } from '../parts/frame.tsx'
 import { MessagesFoot, MessageTable, messageKey } from '../parts/messages.tsx'
 import { Await, Failure, Loading, Problems, Sentence } from '../parts/notices.tsx'
 import { type Column, List } from '../parts/table.tsx'
-import { Figure, GroupLink, TopicLink } from '../parts/values.tsx'
+import { Clip, Figure, GroupLink, TopicLink } from '../parts/values.tsx'
 import { ResolveDialog } from './resolve.tsx'
 
 type Letter = Row<'deadLetters.newest'>
@@ -166,12 +166,7 @@ function letterColumns(rows: readonly Letter[]): (Column<Letter> | false)[] {
     },
     rows.some(({ deadLetterReason }) => deadLetterReason !== undefined) && {
       title: t('Reason'),
-      cell: ({ deadLetterReason: reason }) =>
-        reason && (
-          <span class="clip" title={reason}>
-            {reason}
-          </span>
-        ),
+      cell: ({ deadLetterReason }) => <Clip text={deadLetterReason} />,
     },
     { title: t('Attempts'), kind: 'number', cell: ({ reconsumeTimes }) => reconsumeTimes },
   ]

@@ -12,7 +12,7 @@ import { Button, Card, Facts, Page } from '../parts/frame.tsx'
 import { History, type Series } from '../parts/history.tsx'
 import { Await, Notice, Sentence } from '../parts/notices.tsx'
 import { List, PAGE_ROWS } from '../parts/table.tsx'
-import { Figure, Lag, TopicLink, Unknown } from '../parts/values.tsx'
+import { Clip, Figure, Lag, TopicLink, Unknown } from '../parts/values.tsx'
 import { ResetButton } from './reset.tsx'
 import { BlockingMessage } from './skip.tsx'
 import { Why } from './why.tsx'
@@ -174,7 +174,7 @@ function Queues({
           },
           {
             title: t('Owner'),
-            cell: (row) => <span class="clip">{owners?.[keyOf(row)] ?? '–'}</span>,
+            cell: (row) => <Clip text={owners?.[keyOf(row)] ?? '–'} />,
           },
           isOffline && {
             title: t('Actions'),

@@ -28,12 +28,7 @@ export function groupColumns(): Column<Group>[] {
   return [
     {
       title: t('Group'),
-      cell: ({ group, lag, members }) => (
-        <>
-          <GroupLink group={group} />
-          {members === 0 && <div class="narrow">{offline(lag)}</div>}
-        </>
-      ),
+      cell: ({ group }) => <GroupLink group={group} />,
       sort: ({ group }) => group,
     },
     {

@@ -1,13 +1,13 @@
 import { useMemo, useState } from 'preact/hooks'
 import { CallError, callError, type Message } from '../lib/api.ts'
 import { bytesOf, hexDump, jsonTokens, textOf } from '../lib/body.ts'
-import { decodeInput } from '../lib/decoding.ts'
+import { decodeInput, isGuessedProtobuf } from '../lib/decoding.ts'
 import { download, wholeBody } from '../lib/export.ts'
 import { formatBytes } from '../lib/format.ts'
 import { useCall } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
 import { href, hrefWith, param } from '../lib/route.ts'
-import { DecodingForm } from '../parts/decoding.tsx'
+import { DecodingForm, GuessNote } from '../parts/decoding.tsx'
 import { Badge, Button, Card, Facts, Page, Tabs } from '../parts/frame.tsx'
 import { Await, Failure, Notice } from '../parts/notices.tsx'
 import { EditButton } from '../parts/send.tsx'
@@ -106,6 +106,7 @@ function Body({ message }: { message: Message }) {
       <pre class={`body ${form}`} tabIndex={0}>
         {content()}
       </pre>
+      {form === 'protobuf' && isGuessedProtobuf(message) && <GuessNote />}
       {message.decoded?.error && <Failure error={new CallError(message.decoded.error)} />}
       {!forms.includes('json') && <DecodingForm />}
     </Card>

@@ -3,9 +3,10 @@ import { decodeInput } from '../lib/decoding.ts'
 import { formatTime, parseTime, wallTime, zoneAt } from '../lib/format.ts'
 import { useCall, usePages } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
+import { phoneScreen } from '../lib/layout.ts'
 import { currentRoute, hrefWith, messageHref, numberParam, param } from '../lib/route.ts'
 import { DecodingForm } from '../parts/decoding.tsx'
-import { Card, Input, Page, Tabs } from '../parts/frame.tsx'
+import { Card, Input, type InputProps, Page, Tabs } from '../parts/frame.tsx'
 import { MessagesFoot, MessageTable } from '../parts/messages.tsx'
 import { Await, Failure, Loading, Notice, Problems } from '../parts/notices.tsx'
 import { SendButton } from '../parts/send.tsx'
@@ -62,7 +63,6 @@ export function MessagesPage() {
       />
       <Card>
         <SearchForm view={view} onSearch={() => setRound(round + 1)} />
-        <p class="muted">{t('Searches are case-sensitive. Tags accept a || b and *.')}</p>
       </Card>
       <Card>
         <DecodingForm hasColumns />
@@ -88,9 +88,40 @@ function formValues() {
   }
 }
 
+interface Filter extends Omit<InputProps, 'value' | 'onInput'> {
+  name: keyof ReturnType<typeof formValues>
+}
+
+/** Returns the fields of a view's search form, except the topic. */
+function filtersOf(view: string | undefined, isByKey: boolean): Filter[] {
+  if (view === 'waiting') return []
+  const byContent: Filter[] = [
+    { name: 'tag', label: t('Tag'), disabled: isByKey },
+    { name: 'text', label: t('Text in the body or a property'), disabled: isByKey },
+    {
+      name: 'sql',
+      label: t('SQL92 condition on properties'),
+      placeholder: "region = 'eu' AND amount > 100",
+      disabled: isByKey,
+    },
+  ]
+  if (view !== undefined) return byContent
+  const zone = { zone: zoneAt() }
+  const filters: Filter[] = [
+    { name: 'key', label: t('ID or key') },
+    ...byContent,
+    { name: 'from', label: t('From ({zone})', zone), type: 'datetime-local' },
+    { name: 'until', label: t('Until ({zone})', zone), type: 'datetime-local' },
+  ]
+  if (param('queue') !== undefined && !isByKey)
+    filters.push({ name: 'offset', label: t('From offset'), type: 'number' })
+  return filters
+}
+
 function SearchForm({ onSearch, view }: { view: string | undefined; onSearch: () => void }) {
   const topics = useCall('topics.list', {}).data?.results.filter(({ kind }) => kind === 'normal')
   const [values, setValues] = useState(formValues)
+  const [isExpanded, setExpanded] = useState(false)
   // An ordinary effect runs a frame later, and would overwrite what is typed in between.
   useLayoutEffect(() => setValues(formValues()), [currentRoute().params.toString(), zoneAt()])
   const field = (name: keyof typeof values) => ({
@@ -98,7 +129,9 @@ function SearchForm({ onSearch, view }: { view: string | undefined; onSearch: ()
     onInput: (value: string) => setValues({ ...values, [name]: value }),
   })
   const isByKey = view === undefined && values.key.trim() !== ''
-  const hasOffset = view === undefined && param('queue') !== undefined && !isByKey
+  const filters = filtersOf(view, isByKey)
+  const setCount = filters.filter(({ name }) => values[name] !== '').length
+  const showsFilters = isExpanded || !phoneScreen.matches
   const submit = (event: Event): void => {
     event.preventDefault()
     const queue = values.topic === param('topic') ? {} : { broker: null, queue: null, offset: null }
@@ -110,10 +143,10 @@ function SearchForm({ onSearch, view }: { view: string | undefined; onSearch: ()
       until: parseTime(values.until),
       ...queue,
     })
+    setExpanded(false)
     if (address === hrefWith({})) onSearch()
     else location.hash = address
   }
-  const zone = { zone: zoneAt() }
   return (
     <form class="search" onSubmit={submit}>
       <Input
@@ -121,30 +154,17 @@ function SearchForm({ onSearch, view }: { view: string | undefined; onSearch: ()
         {...field('topic')}
         suggestions={topics?.map(({ topic }) => topic)}
       />
-      {view === undefined && <Input label={t('ID or key')} {...field('key')} />}
-      {view !== 'waiting' && <Input label={t('Tag')} {...field('tag')} disabled={isByKey} />}
-      {view !== 'waiting' && (
-        <Input label={t('Text in the body or a property')} {...field('text')} disabled={isByKey} />
-      )}
-      {view !== 'waiting' && (
-        <Input
-          label={t('SQL92 condition on properties')}
-          placeholder="region = 'eu' AND amount > 100"
-          {...field('sql')}
-          disabled={isByKey}
-        />
-      )}
-      {view === undefined && (
-        <Input label={t('From ({zone})', zone)} type="datetime-local" {...field('from')} />
-      )}
-      {view === undefined && (
-        <Input label={t('Until ({zone})', zone)} type="datetime-local" {...field('until')} />
-      )}
-      {hasOffset && <Input label={t('From offset')} type="number" {...field('offset')} />}
+      {showsFilters &&
+        filters.map(({ name, ...rest }) => <Input key={name} {...rest} {...field(name)} />)}
       <div class="actions">
         <button type="submit" class="primary">
           {t(view === 'tail' ? 'Follow' : 'Search')}
         </button>
+        {phoneScreen.matches && filters.length > 0 && (
+          <button type="button" aria-expanded={isExpanded} onClick={() => setExpanded(!isExpanded)}>
+            {setCount === 0 ? t('Filters') : t('Filters ({n} set)', { n: setCount })}
+          </button>
+        )}
         {param('broker') !== undefined && view !== 'waiting' && !isByKey && (
           <a href={hrefWith({ broker: null, queue: null, offset: null })}>
             {t('Only {queue}: show all queues', {
@@ -153,6 +173,9 @@ function SearchForm({ onSearch, view }: { view: string | undefined; onSearch: ()
           </a>
         )}
       </div>
+      {showsFilters && (
+        <p class="muted">{t('Searches are case-sensitive. Tags accept a || b and *.')}</p>
+      )}
     </form>
   )
 }

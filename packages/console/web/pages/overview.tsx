@@ -1,6 +1,7 @@
 import type { Output, Row } from '../lib/api.ts'
 import { type Loaded, useCall } from '../lib/hooks.ts'
 import { type Text, t } from '../lib/i18n.ts'
+import { phoneScreen } from '../lib/layout.ts'
 import { href } from '../lib/route.ts'
 import { asSentence, checkSentence } from '../lib/sentence.ts'
 import { state } from '../lib/state.ts'
@@ -42,6 +43,7 @@ const CHECK_TITLES: Readonly<Record<string, Text>> = {
 }
 const GROUPS_SHOWN = 5
 const ALERTS_SHOWN = 20
+const SUBJECTS_SHOWN = 3
 /** More disks than colours could not be told apart, so the chart has the fullest. */
 const DISKS_SHOWN = 8
 
@@ -53,15 +55,12 @@ export function OverviewPage() {
   const topicCount = topics.data?.results.filter(({ kind }) => kind === 'normal').length
   const ofUsers = groups.data?.results.filter(({ isSystem }) => !isSystem)
   const behind = ofUsers?.filter(({ lag }) => lag).sort((a, b) => b.lag! - a.lag!) ?? []
-  const hasAlerts = ofUsers?.some((one) => one.stuckQueues || one.newDeadLetters)
-  const areGroupsWell = !groups.error && groups.data?.problems.length === 0 && !hasAlerts
   const or = (value: number | null | undefined, { error }: Loaded<unknown>) => (
     <Figure value={error ? null : value} />
   )
   return (
     <Page title={t('Overview')}>
-      <Await of={checks}>{(all) => <Checks checks={all} areGroupsWell={areGroupsWell} />}</Await>
-      <Await of={groups}>{() => <GroupAlerts groups={ofUsers!} />}</Await>
+      <Alerts checks={checks} groups={groups} />
       {topicCount === 0 && <FirstMessage />}
       <Facts
         isTiles
@@ -94,19 +93,64 @@ export function OverviewPage() {
   )
 }
 
+function checkTitle(id: string): Text {
+  return CHECK_TITLES[id] ?? 'Access control'
+}
+
+/** On a phone, all notices collapse into one, so that the figures stay on the first screen. */
+function Alerts(props: {
+  checks: Loaded<Output<'doctor.examine'>>
+  groups: Loaded<Output<'groups.overview'>>
+}) {
+  const { checks, groups } = props
+  const ofUsers = groups.data?.results.filter(({ isSystem }) => !isSystem) ?? []
+  const isStuck = ofUsers.some(({ stuckQueues }) => stuckQueues)
+  const hasDeadLetters = ofUsers.some(({ newDeadLetters }) => newDeadLetters)
+  const areGroupsWell =
+    !groups.error && groups.data?.problems.length === 0 && !isStuck && !hasDeadLetters
+  const notices = (
+    <>
+      <Await of={checks}>{(all) => <Checks checks={all} areGroupsWell={areGroupsWell} />}</Await>
+      <Await of={groups}>{() => <GroupAlerts groups={ofUsers} />}</Await>
+    </>
+  )
+  const titlesOf = (isMeant: (check: Row<'doctor.examine'>) => unknown): Text[] =>
+    checks.data?.filter(isMeant).map(({ id }) => checkTitle(id)) ?? []
+  const problems = titlesOf(({ status }) => status === 'problem')
+  const warnings = titlesOf(({ status }) => status === 'warning')
+  for (const { error } of [checks, groups]) if (error) problems.unshift('The request failed')
+  if (isStuck) problems.push('Groups with stuck queues')
+  if (hasDeadLetters) warnings.push('Dead letters')
+  const titles = [...problems, ...warnings, ...titlesOf(({ isInfo }) => isInfo)]
+  if (!phoneScreen.matches || titles.length === 0) return notices
+  const subjects = [...new Set(titles)].map((title) => t(title))
+  if (subjects.length > SUBJECTS_SHOWN) subjects.splice(SUBJECTS_SHOWN, Infinity, '…')
+  return (
+    <CollapsibleNotice
+      tone={problems.length > 0 ? 'bad' : warnings.length > 0 ? 'warning' : 'info'}
+      title={t('{n} {n|notice|notices}: {subjects}', {
+        n: titles.length,
+        subjects: subjects.join(', '),
+      })}
+    >
+      <div class="stack">{notices}</div>
+    </CollapsibleNotice>
+  )
+}
+
 function GroupAlerts({ groups }: { groups: readonly Row<'groups.overview'>[] }) {
   const alert = (count: 'stuckQueues' | 'newDeadLetters', title: Text, page: string) => {
     const found = groups.filter((row) => row[count]).sort((a, b) => b[count]! - a[count]!)
     if (found.length === 0) return null
     return (
-      <CollapsibleNotice tone={count === 'stuckQueues' ? 'bad' : 'warning'} title={t(title)}>
+      <Notice tone={count === 'stuckQueues' ? 'bad' : 'warning'} title={t(title)}>
         <p class="words">
           {found.slice(0, ALERTS_SHOWN).map((row) => (
             <a key={row.group} href={href([page, row.group])}>{`${row.group} (${row[count]})`}</a>
           ))}
           {found.length > ALERTS_SHOWN && t('and {n} more', { n: found.length - ALERTS_SHOWN })}
         </p>
-      </CollapsibleNotice>
+      </Notice>
     )
   }
   return (
@@ -126,14 +170,14 @@ function Checks(props: { checks: readonly Row<'doctor.examine'>[]; areGroupsWell
   const infos = checks.filter(({ isInfo }) => isInfo)
   const notices = (shown: typeof checks, tone: Tone) =>
     shown.map(({ hint, id, message, name, target }) => (
-      <CollapsibleNotice
+      <Notice
         key={`${id} ${target} ${message}`}
         tone={tone}
-        title={`${t(CHECK_TITLES[id] ?? 'Access control')}: ${name ?? target}`}
+        title={`${t(checkTitle(id))}: ${name ?? target}`}
       >
         <Sentence text={checkSentence(name ?? target, message)} />
         <Sentence text={hint && asSentence(hint)} />
-      </CollapsibleNotice>
+      </Notice>
     ))
   const skipped = having('skipped').length
   return (

@@ -3,6 +3,7 @@ import { type CallError, call, callError } from '../lib/api.ts'
 import { base64Of } from '../lib/body.ts'
 import { decodeInput } from '../lib/decoding.ts'
 import { t } from '../lib/i18n.ts'
+import { phoneScreen } from '../lib/layout.ts'
 import { hrefWith, param } from '../lib/route.ts'
 import { prefer, state } from '../lib/state.ts'
 import { Field, Input } from './frame.tsx'
@@ -15,7 +16,9 @@ const UPLOAD_BYTES_MAX = 1024 * 1024 + 1
 export function DecodingForm({ hasColumns = false }: { hasColumns?: boolean }) {
   const applied = { fields: param('fields') ?? '', type: param('type') ?? '' }
   const [values, setValues] = useState(applied)
-  const [isOpenAtFirst] = useState(hasColumns && applied.fields + applied.type !== '')
+  const [isOpenAtFirst] = useState(
+    hasColumns && !phoneScreen.matches && applied.fields + applied.type !== '',
+  )
   const [error, setError] = useState<CallError>()
   useLayoutEffect(() => setValues(applied), [applied.fields, applied.type])
   const { descriptorSet } = state.preferences
@@ -71,6 +74,14 @@ export function DecodingForm({ hasColumns = false }: { hasColumns?: boolean }) {
         />
       )}
     </>
+  )
+}
+
+export function GuessNote() {
+  return (
+    <p class="muted">
+      {t('Protobuf was guessed without a schema. Fields are numbered, and values may be misread.')}
+    </p>
   )
 }
 

@@ -3,14 +3,16 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { type CallError, callError, type Message } from '../lib/api.ts'
 import { bytesOf, hexOf, textOf } from '../lib/body.ts'
+import { isGuessedProtobuf } from '../lib/decoding.ts'
 import { download, exportOf } from '../lib/export.ts'
 import { formatBytes } from '../lib/format.ts'
 import { t } from '../lib/i18n.ts'
 import { messageHref, param } from '../lib/route.ts'
+import { GuessNote } from './decoding.tsx'
 import { Badge, Button } from './frame.tsx'
 import { Failure } from './notices.tsx'
 import { type Column, Table } from './table.tsx'
-import { Time } from './values.tsx'
+import { Clip, Time } from './values.tsx'
 
 export function messageKey({ brokerName, offsetMsgId }: Message): string {
   return `${brokerName} ${offsetMsgId}`
@@ -27,6 +29,11 @@ function Preview({ message }: { message: Message }) {
   const error = (param('fields') ?? param('type')) && message.decoded?.error
   return (
     <>
+      {message.decoded?.protobuf && (
+        <Badge tone="info">
+          {isGuessedProtobuf(message) ? t('Protobuf (guessed)') : 'Protobuf'}
+        </Badge>
+      )}
       <code class="preview">{previewOf(message)}</code>
       {error && <small class="muted" lang="en">{`${error.message} [${error.code}]`}</small>}
     </>
@@ -46,7 +53,7 @@ function fieldColumns(rows: readonly Message[]): Column<Message>[] {
       const text = decoded?.fields[at]?.text ?? null
       return (
         text !== null && (
-          <code class="clip body-field" data-path={path} title={text}>
+          <code class="clip" title={text}>
             {text}
           </code>
         )
@@ -89,7 +96,8 @@ export function MessageTable<Row extends Message>({
   }
   const hasWaiting = rows.some(({ waitsFor }) => waitsFor !== undefined)
   return (
-    <div class="messages">
+    <>
+      {rows.some(isGuessedProtobuf) && <GuessNote />}
       <Table
         label={t('Messages')}
         rows={rows}
@@ -109,7 +117,7 @@ export function MessageTable<Row extends Message>({
           ...fieldColumns(rows),
           ...(middle ?? [queue]),
           { title: t('Tag'), cell: ({ tags }) => tags !== '' && <Badge>{tags}</Badge> },
-          { title: t('Keys'), cell: ({ keys }) => <span class="clip">{keys.join(' ')}</span> },
+          { title: t('Keys'), cell: ({ keys }) => <Clip text={keys.join(' ')} /> },
           !rows.every(hasFields) && {
             title: t('Body'),
             kind: 'wide',
@@ -118,7 +126,7 @@ export function MessageTable<Row extends Message>({
           { title: t('Size'), kind: 'number', cell: ({ bodyBytes }) => formatBytes(bodyBytes) },
         ]}
       />
-    </div>
+    </>
   )
 }
 

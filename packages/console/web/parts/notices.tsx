@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact'
 import type { CallError, Problem } from '../lib/api.ts'
 import type { Loaded } from '../lib/hooks.ts'
 import { type Text, t } from '../lib/i18n.ts'
+import { phoneScreen } from '../lib/layout.ts'
 import { problemSentence } from '../lib/sentence.ts'
 import { state } from '../lib/state.ts'
 import type { Tone } from './frame.tsx'
@@ -69,7 +70,7 @@ export function Notice({
 
 /** A notice that shows only its title on a phone until it is expanded. */
 export function CollapsibleNotice(props: Parameters<typeof Notice>[0]) {
-  if (!matchMedia('(max-width: 40rem)').matches) return <Notice {...props} />
+  if (!phoneScreen.matches) return <Notice {...props} />
   return (
     <details class={`notice ${props.tone}`}>
       <summary>

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
-import { useEffect, useMemo } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
 import { t } from '../lib/i18n.ts'
+import { keepTableFitted } from '../lib/layout.ts'
 import { numberParam, param, setParams } from '../lib/route.ts'
 import { Button } from './frame.tsx'
 
@@ -30,17 +31,28 @@ interface TableProps<Row> {
 
 export function Table<Row>({ columns: given, empty, headOf, keyOf, label, rows }: TableProps<Row>) {
   const columns = given.filter((column) => column !== false)
+  const frame = useRef<HTMLElement>(null)
+  useLayoutEffect(
+    () => (frame.current === null ? undefined : keepTableFitted(frame.current)),
+    [rows.length === 0, columns.map(({ title }) => title).join()],
+  )
   if (rows.length === 0) return <p class="empty">{empty}</p>
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll a wide table.
-    <section class="scroll" aria-label={label} tabIndex={0}>
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll a long table in a dialog.
+    <section ref={frame} class="scroll" aria-label={label} tabIndex={0}>
       <table>
         <thead>
           <tr>
             {columns.map((column, index) => {
               const [order, head] = headOf?.(column, index) ?? []
               return (
-                <th key={column.title} scope="col" class={column.kind} aria-sort={order}>
+                <th
+                  key={column.title}
+                  scope="col"
+                  class={column.kind}
+                  aria-sort={order}
+                  data-label={column.title}
+                >
                   {head ?? column.head ?? column.title}
                 </th>
               )
@@ -51,7 +63,7 @@ export function Table<Row>({ columns: given, empty, headOf, keyOf, label, rows }
           {rows.map((row) => (
             <tr key={keyOf(row)}>
               {columns.map(({ cell, kind, title }) => (
-                <td key={title} class={kind}>
+                <td key={title} class={kind} data-label={title}>
                   {cell(row)}
                 </td>
               ))}

@@ -51,6 +51,16 @@ export function Disk({ used }: { used: number | null }) {
   )
 }
 
+/** A text that may end in an ellipsis. Its tooltip has all of it. */
+export function Clip({ text }: { text: string | undefined }) {
+  if (!text) return null
+  return (
+    <span class="clip" title={text}>
+      {text}
+    </span>
+  )
+}
+
 export function TopicLink({ topic }: { topic: string }) {
   return <a href={href(['topics', topic])}>{topic}</a>
 }
