@@ -10,7 +10,7 @@ import { Badge, Card, Facts, Page, Tabs } from '../parts/frame.tsx'
 import { DamageNotices, scrubFacts } from '../parts/integrity.tsx'
 import { LoadNotices, loadFacts } from '../parts/load.tsx'
 import { Await, Sentence } from '../parts/notices.tsx'
-import { StandbyNotice, standbyFacts } from '../parts/standby.tsx'
+import { StandbyLink, StandbyNotice, standbyFacts } from '../parts/standby.tsx'
 import { Disk, Figure, Time } from '../parts/values.tsx'
 import { Servers } from './servers.tsx'
 
@@ -92,6 +92,10 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
   const shape = <Badge>{t(isStandby ? 'Standby site' : topology)}</Badge>
   return (
     <Card title={name} actions={shape}>
+      {head && <CutNotice leader={head} />}
+      {members.map((one) => (
+        <StandbyNotice key={one.name} replica={one} />
+      ))}
       <div class="picture">
         {head ? (
           <Node replica={head} isHead />
@@ -120,10 +124,6 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
           </ul>
         )}
       </div>
-      {head && <CutNotice leader={head} />}
-      {members.map((one) => (
-        <StandbyNotice key={one.name} replica={one} />
-      ))}
       {[head, ...others].map((one) => one && <DamageNotices key={one.name} replica={one} />)}
       {[head, ...others].map((one) => one && <LoadNotices key={one.name} replica={one} />)}
       <div role="log">
@@ -144,7 +144,7 @@ function Link({
   replica: Replica
   hasHead: boolean
 }) {
-  if (site?.source) return <div class="link" />
+  if (site?.role === 'standby') return <StandbyLink isReplicating={site.source !== null} />
   if (!isUp || !hasHead) return <div class="link broken" />
   if (raftRole === 'witness') return <div class="link" />
   return (
