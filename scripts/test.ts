@@ -2,7 +2,7 @@
 //
 //   PATTERN...    only these files, including their `[full]` tests
 //   --suite NAME  the default is `test`
-//   --run KIND    gate, full, timing or explore; the default is gate for unit tests, and otherwise full
+//   --run KIND    gate, release, compatibility, full, timing or explore; by default gate for unit tests, otherwise full
 //   --verbose     list every test of `npm test`, not only the failures; the other suites always do
 //   --times       list the time of every unit test file, not only of the most expensive ones
 //   --coverage    run `test` and `slow`, and report the lines that ran, also in coverage/lcov.info
@@ -13,13 +13,14 @@ import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { isFullRun } from '@apogee/base/testing'
 import { mustRun } from './test/must-run.ts'
-import type { FileTime } from './test/run-files.ts'
 import { filesOf, RUNS, type Run, variablesOf } from './test/runs.ts'
 import { groupFiles, writeModules } from './test/shared-processes.ts'
 import { SUITES, type Suite } from './test/suites.ts'
+import type { FileTime } from './test/times.ts'
 
 const CACHE = resolve('node_modules/.cache')
 const QUIET_REPORTER = new URL('./test/quiet-reporter.ts', import.meta.url).href
+const TIME_PROCESS = new URL('./test/time-process.ts', import.meta.url).href
 const TIMES_SHOWN = 5
 
 const { positionals: patterns, values: options } = parseArgs({
@@ -68,14 +69,14 @@ function coverageFlags(): string[] {
   ]
 }
 
-function printTimes(timesFile: string): void {
+function printTimes(timesFile: string, listsAll: boolean): void {
   if (!existsSync(timesFile)) return
   const lines = readFileSync(timesFile, 'utf8').trimEnd().split('\n')
   const times = lines.map((line) => JSON.parse(line) as FileTime)
   times.sort((a, b) => b.cpuMs - a.cpuMs)
   const seconds = (ms: number): string => (ms / 1000).toFixed(2).padStart(7)
   console.log('\n  CPU s  wall s')
-  for (const { cpuMs, file, wallMs } of options.times ? times : times.slice(0, TIMES_SHOWN)) {
+  for (const { cpuMs, file, wallMs } of listsAll ? times : times.slice(0, TIMES_SHOWN)) {
     console.log(`${seconds(cpuMs)} ${seconds(wallMs)}  ${file}`)
   }
 }
@@ -86,7 +87,11 @@ const run = chosenRun(suite)
 const files = chosenFiles(suite, run)
 if (files.length === 0) throw new Error(`no test files in ${patterns.join(' or ') || suite.name}`)
 
-const env = { ...cacheVariables(suite), ...variablesOf(suite, run), ...process.env }
+const env: NodeJS.ProcessEnv = {
+  ...cacheVariables(suite),
+  ...variablesOf(suite, run),
+  ...process.env,
+}
 if (suite.tools !== undefined) mustRun(['sh', 'e2e/install-tools.sh', ...suite.tools], env)
 if (suite.build !== undefined && run !== 'gate') {
   mustRun([process.execPath, join(import.meta.dirname, 'test', suite.build)], env)
@@ -109,6 +114,10 @@ process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
 const timesFile = join(folder, 'times.jsonl')
 const groups = suite.kind === 'unit' ? groupFiles(files, cores) : files.map((file) => [file])
 const entries = suite.kind === 'e2e' ? files : writeModules(groups, folder, timesFile)
+if (suite.kind === 'e2e') {
+  flags.push(`--import=${TIME_PROCESS}`)
+  env['APOGEE_TIMES_FILE'] = timesFile
+}
 const { status } = spawnSync(process.execPath, [...flags, ...entries], { stdio: 'inherit', env })
-printTimes(timesFile)
+printTimes(timesFile, options.times || suite.kind !== 'unit')
 process.exitCode = status ?? 1

@@ -11,10 +11,13 @@ export function printSummary(
 ): void {
   const failed = results.filter(({ failure }) => failure !== null)
   for (const { name, output } of failed) console.log(`\n==> ${name} failed:\n${excerpt(output)}`)
-  console.log()
-  for (const { name } of passedEarlier) console.log(`${name.padEnd(20)}ok earlier on this commit`)
-  for (const { failure, name, seconds } of results) console.log(row(name, seconds, failure ?? 'ok'))
-  console.log(row('total', Math.round(process.uptime()), ''))
+  console.log(`\n${row('', 'wall s', 'CPU s', '')}`)
+  for (const { name } of passedEarlier) console.log(row(name, '', '', 'ok earlier on this commit'))
+  for (const { cpuSeconds, failure, name, seconds } of results) {
+    console.log(row(name, seconds, cpuSeconds, failure ?? 'ok'))
+  }
+  const totalCpuSeconds = results.reduce((sum, { cpuSeconds }) => sum + cpuSeconds, 0)
+  console.log(row('total', Math.round(process.uptime()), totalCpuSeconds, ''))
   if (failed.length === 0) return
   const names = failed.map(({ name }) => name)
   console.error(`failed: ${names.join(' ')}`)
@@ -34,6 +37,6 @@ export function excerpt(output: string): string {
   return own.slice(0, FAILURE_LINES).join('\n')
 }
 
-function row(name: string, seconds: number, result: string): string {
-  return `${name.padEnd(10)} ${String(seconds).padStart(5)} s  ${result}`.trimEnd()
+function row(name: string, wall: number | string, cpu: number | string, result: string): string {
+  return `${name.padEnd(12)} ${String(wall).padStart(6)} ${String(cpu).padStart(6)}  ${result}`.trimEnd()
 }

@@ -1,16 +1,9 @@
 // Runs several test files in this process, each as a suite, and records the time of each.
 import asyncHooks, { type AsyncHook } from 'node:async_hooks'
-import { appendFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-
-export interface FileTime {
-  readonly file: string
-  /** Of all threads of the test process, without its child processes. */
-  readonly cpuMs: number
-  readonly wallMs: number
-}
+import { startStopwatch } from './times.ts'
 
 type TestModule = typeof import('node:test')
 
@@ -21,12 +14,16 @@ export function runFiles(files: readonly string[], timesFile: string): void {
   const loaded = Promise.withResolvers<void>()
   for (const file of files) {
     void describe(file, async () => {
-      let stop: () => FileTime
+      let stop: () => void
       before(async () => {
         await loaded.promise
-        stop = startStopwatch(file)
+        stop = startStopwatch(file, timesFile)
       })
-      after(() => appendFileSync(timesFile, `${JSON.stringify(stop())}\n`))
+      after(() => {
+        // Child processes count only after their exit, which can follow the last test.
+        if (files.length === 1) process.on('exit', stop)
+        else stop()
+      })
       const imported = import(pathToFileURL(resolve(file)).href)
       imports.push(imported)
       await imported
@@ -58,13 +55,4 @@ function loadTestModule(): Pick<TestModule, 'after' | 'before' | 'describe'> & {
   const { after, before, describe } = createRequire(import.meta.url)('node:test') as TestModule
   asyncHooks.createHook = createHook
   return { after, before, describe, hooks }
-}
-
-function startStopwatch(file: string): () => FileTime {
-  const startMs = performance.now()
-  const startUsage = process.cpuUsage()
-  return () => {
-    const { system, user } = process.cpuUsage(startUsage)
-    return { file, cpuMs: (system + user) / 1000, wallMs: performance.now() - startMs }
-  }
 }
