@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { globSync } from 'node:fs'
 import { posix } from 'node:path'
-import { filesUsedBy } from '../test/imports.ts'
+import { contains, filesUsedBy } from '../test/imports.ts'
 import { SUITES } from '../test/suites.ts'
 import { UsageError } from './options.ts'
 
@@ -28,8 +28,23 @@ const RULES: readonly { readonly paths: readonly string[]; readonly suites: read
       paths: ['**/*.md', 'docs/**', 'examples/**'],
       suites: ['bridges', 'cli', 'cluster', 'grpc', 'monitoring', 'site', ...PACKAGED],
     },
-    { paths: ['packages/console/**'], suites: ['browser', 'cli', 'cluster', ...PACKAGED] },
   ]
+
+const CONSOLE = /console(?!\.(?:log|warn|error)\b)|http-?port/i
+const COMMANDS = /\bapogee[A-Z]|APOGEE_BIN|(?:from '|packages\/)apogee|@apogee\/(?:admin|client)/
+
+/**
+ * The packages whose code runs only on request, and the words with which a test makes that request. Every other package
+ * runs in every broker or NameServer, and so affects every suite.
+ */
+const ON_REQUEST: ReadonlyMap<string, readonly RegExp[]> = new Map([
+  ['raft', [/raft|witness|dled?ger/i]],
+  ['console', [CONSOLE]],
+  ['admin', [CONSOLE, COMMANDS]],
+  ['client', [CONSOLE, COMMANDS]],
+])
+/** These offer every topology and command, but choose none. */
+const LAUNCHERS = /^e2e\/harness\/(?:apogee|broker-node|builds|cluster|server)\.ts$/
 
 /** Returns the paths that differ from the commit, including uncommitted and untracked files. */
 export function changedPaths(since: string): string[] {
@@ -60,10 +75,20 @@ export function affectedSuites(paths: readonly string[]): Set<string> {
 function affects(path: string, suite: string, used: readonly string[]): boolean {
   const rule = RULES.find(({ paths }) => paths.some((one) => posix.matchesGlob(path, one)))
   if (rule !== undefined) return rule.suites.includes(suite)
+  const packageName = /^packages\/([^/]+)\//.exec(path)?.[1]
+  if (packageName !== undefined) return PACKAGED.includes(suite) || usesPackage(used, packageName)
   // Suites read fixtures and client programs from their folder without importing them.
   const folder = /^e2e\/([^/]+)\//.exec(path)?.[1]
   if (folder === undefined || !hasTests(folder)) return true
   return used.some((file) => file.startsWith(`e2e/${folder}/`))
+}
+
+function usesPackage(files: readonly string[], name: string): boolean {
+  const requests = ON_REQUEST.get(name)
+  if (requests === undefined) return true
+  return files.some(
+    (file) => !LAUNCHERS.test(file) && requests.some((words) => contains(file, words)),
+  )
 }
 
 function hasTests(folder: string): boolean {

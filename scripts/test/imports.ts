@@ -24,11 +24,15 @@ export function filesUsedBy(files: readonly string[]): Set<string> {
 
 /** Returns the test files that contain the pattern, or use a file that does. */
 export function testsUsing(files: readonly string[], pattern: RegExp): string[] {
-  const matching = [...filesUsedBy(files)].filter((file) => pattern.test(sourceOf(file).text))
+  const matching = [...filesUsedBy(files)].filter((file) => contains(file, pattern))
   return files.filter((file) => {
     const used = filesUsedBy([file])
     return matching.some((one) => used.has(one))
   })
+}
+
+export function contains(file: string, pattern: RegExp): boolean {
+  return pattern.test(sourceOf(file).text)
 }
 
 function sourceOf(file: string): Source {
