@@ -6,15 +6,17 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { affectedSuites, changedPaths } from './ci/affected.ts'
 import { readOptions } from './ci/options.ts'
-import { PassedSections } from './ci/passed.ts'
+import { isResumable, PassedSections } from './ci/passed.ts'
 import { excerpt } from './ci/report.ts'
 import { schedule } from './ci/schedule.ts'
 import { affectedSections, environmentOf, sectionsOf } from './ci/sections.ts'
-import { filesOf, type Run, variablesOf } from './test/runs.ts'
+import { contains, testsUsing } from './test/imports.ts'
+import { filesOf, RUNS, type Run, variablesOf } from './test/runs.ts'
 import { SUITES, type Suite } from './test/suites.ts'
 
 const suiteNamed = (name: string): Suite => SUITES.find((suite) => suite.name === name)!
-const allFiles = (run: Run): string[] => SUITES.flatMap((suite) => filesOf(suite, run))
+const FILES = new Map(RUNS.map((run) => [run, SUITES.flatMap((suite) => filesOf(suite, run))]))
+const allFiles = (run: Run): string[] => FILES.get(run)!
 
 test('the regression run includes every test file', () => {
   // The suite `package` copies this project, and runs its tests there.
@@ -22,6 +24,39 @@ test('the regression run includes every test file', () => {
   const included = new Set(allFiles('full'))
   const forgotten = globSync('**/*.test.ts', { exclude }).filter((file) => !included.has(file))
   deepEqual(forgotten, [])
+})
+
+test('every file runs once in the release run, or with all its cases in the compatibility run', () => {
+  const release = allFiles('release')
+  const compatibility = allFiles('compatibility')
+  deepEqual(new Set([...release, ...compatibility]), new Set(allFiles('full')))
+  equal(new Set(release).size, release.length)
+  for (const suite of SUITES) {
+    deepEqual(variablesOf(suite, 'compatibility'), variablesOf(suite, 'full'))
+    const { APOGEE_RELEASE, ...others } = variablesOf(suite, 'release')
+    deepEqual(others, variablesOf(suite, 'full'))
+    equal(APOGEE_RELEASE, suite.kind === 'e2e' ? '1' : undefined)
+    if (suite.kind === 'long') deepEqual(filesOf(suite, 'release'), filesOf(suite, 'full'))
+    if (suite.kind !== 'e2e') continue
+    for (const file of testsUsing(suite.files(), /isReleaseRun|APOGEE_RELEASE/)) {
+      ok(release.includes(file) && compatibility.includes(file), file)
+    }
+  }
+})
+
+test('a file that names an Apache server, an old client or an earlier release is in the compatibility run', () => {
+  const words = /\b(?:startApache\w*|sourceTreeOf|last4|java4)\b/
+  const compatibility = allFiles('compatibility')
+  const others = allFiles('release').filter((file) => !compatibility.includes(file))
+  deepEqual(
+    others.filter((file) => file.startsWith('e2e/') && contains(file, words)),
+    [],
+  )
+})
+
+test('the release run never resumes', () => {
+  deepEqual(RUNS.filter(isResumable), ['compatibility', 'full'])
+  throws(() => readOptions(['--full'], { APOGEE_RELEASE: '1' }), /APOGEE_RELEASE must not be set/)
 })
 
 test('every suite has an npm script', () => {
@@ -81,6 +116,8 @@ test('only the exploration run uses new seeds', () => {
 
 for (const [line, error] of [
   ['--full --timing', /--full cannot be used with --timing/],
+  ['--release --compatibility', /--release cannot be used with --compatibility/],
+  ['--release --again', /--again requires --full or --compatibility/],
   ['--again', /--again requires --full/],
   ['--full --minutes 5', /--minutes requires --explore/],
   ['--timing --jobs 2', /--jobs cannot be used with --timing/],
@@ -107,6 +144,29 @@ test('a change of the broker, a client driver or an unknown file selects every s
   for (const path of ['packages/broker/src/broker.ts', 'e2e/java/pom.xml', 'new-file']) {
     equal(affectedSuites([path]).size, SUITES.length, path)
   }
+})
+
+for (const [name, selected, omitted] of [
+  ['raft', ['simulator', 'cluster', 'integrity', 'combinations', 'recipes'], ['kill', 'transport']],
+  ['console', ['browser', 'cli', 'package'], ['kill', 'combinations']],
+  ['admin', ['browser', 'cli', 'migration', 'simulator'], ['transport']],
+  ['client', ['client', 'interop', 'cluster', 'simulator'], ['transport']],
+] as const) {
+  test(`a change of the package ${name} selects only the suites that use it`, () => {
+    const affected = affectedSuites([`packages/${name}/src/new-file.ts`])
+    deepEqual(
+      [...selected, ...omitted].filter((suite) => affected.has(suite)),
+      selected,
+    )
+  })
+}
+
+test('servers depend on the packages that --since treats as optional only through Raft replication', () => {
+  const users = globSync('packages/*/src/**/*.ts').filter((file) => {
+    if (/^packages\/(?:apogee|admin|console|ha\/src\/raft)\/|test/.test(file)) return false
+    return contains(file, /^import (?!type)[^']*'@apogee\/(?:raft|console|admin|client)/m)
+  })
+  deepEqual(users, [])
 })
 
 test('--explore --since tries new seeds only if the simulators are affected', () => {
@@ -138,26 +198,27 @@ function repository(t: TestContext): { root: string; commit: () => void } {
   return { root, commit }
 }
 
-test('a passed section is remembered only for its commit, until it fails there', (t) => {
+test('a passed section is remembered only for its commit and run, until it fails there', (t) => {
   const { commit, root } = repository(t)
-  new PassedSections(root).add('cli')
-  new PassedSections(root).add('kill')
-  new PassedSections(root).remove('kill')
-  equal(new PassedSections(root).has('cli'), true)
-  equal(new PassedSections(root).has('kill'), false)
+  new PassedSections(root, 'full').add('cli')
+  new PassedSections(root, 'full').add('kill')
+  new PassedSections(root, 'full').remove('kill')
+  equal(new PassedSections(root, 'full').has('cli'), true)
+  equal(new PassedSections(root, 'full').has('kill'), false)
+  equal(new PassedSections(root, 'compatibility').has('cli'), false)
   writeFileSync(join(root, 'file'), '')
-  equal(new PassedSections(root).has('cli'), false)
+  equal(new PassedSections(root, 'full').has('cli'), false)
   commit()
-  equal(new PassedSections(root).has('cli'), false)
+  equal(new PassedSections(root, 'full').has('cli'), false)
 })
 
 test('a section is not recorded if the files changed while it ran', (t) => {
   const { root } = repository(t)
-  const passed = new PassedSections(root)
+  const passed = new PassedSections(root, 'full')
   writeFileSync(join(root, 'file'), '')
   passed.add('cli')
   rmSync(join(root, 'file'))
-  equal(new PassedSections(root).has('cli'), false)
+  equal(new PassedSections(root, 'full').has('cli'), false)
 })
 
 for (const [jobs, expected] of [

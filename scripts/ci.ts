@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto'
 import { affectedSuites, changedPaths } from './ci/affected.ts'
 import { type Options, readOptions, USAGE, UsageError } from './ci/options.ts'
-import { PassedSections } from './ci/passed.ts'
+import { isResumable, PassedSections } from './ci/passed.ts'
 import { printSummary } from './ci/report.ts'
 import { type Result, runSection } from './ci/run-section.ts'
 import { schedule } from './ci/schedule.ts'
@@ -36,7 +36,7 @@ async function main(options: Options): Promise<number> {
     for (const { name } of sections) console.log(name)
     return 0
   }
-  const passed = options.run === 'full' ? new PassedSections('.') : null
+  const passed = isResumable(options.run) ? new PassedSections('.', options.run) : null
   const resumes = options.names.length === 0 && !options.isAgain
   const earlier = sections.filter(({ name }) => resumes && passed?.has(name) === true)
   const pending = sections.filter((section) => !earlier.includes(section))

@@ -1,5 +1,5 @@
 # Runs each section of .ci/run as a separate job.
-# Pushes and pull requests run the gate. Nightly and manual runs are the regression run, with exploration beside it.
+# Pushes and pull requests run the gate. Nightly and manual runs are the release and compatibility runs, and exploration.
 # Shared runners are not idle, so no job runs `.ci/run --timing`.
 name: CI
 
@@ -41,24 +41,27 @@ jobs:
           cache: npm
       - id: list
         run: |
-          sections=$(.ci/run ${FULL:+--full} --list | jq --raw-input --null-input --compact-output '[inputs]')
+          if [ -n "$FULL" ]; then runs=(release compatibility); else runs=(''); fi
+          sections=$(for run in "${runs[@]}"; do
+            .ci/run ${run:+"--$run"} --list | jq --raw-input --arg run "$run" '{run: $run, section: .}' || exit
+          done | jq --slurp --compact-output .)
           echo "sections=$sections" >>"$GITHUB_OUTPUT"
 
   section:
-    name: ${{ matrix.section }}
+    name: ${{ matrix.section }}${{ matrix.run && format(' ({0})', matrix.run) }}
     needs: list
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.section == 'simulator' && 100 || 50 }}
     strategy:
       fail-fast: false
       matrix:
-        section: ${{ fromJSON(needs.list.outputs.sections) }}
+        include: ${{ fromJSON(needs.list.outputs.sections) }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-          # The differential suite installs earlier releases from the history.
-          fetch-depth: ${{ matrix.section == 'differential' && '0' || '1' }}
+          # The compatibility run installs earlier releases from the history.
+          fetch-depth: ${{ matrix.run == 'compatibility' && '0' || '1' }}
       # This Node only runs npm. The tests run on the version that package.json pins.
       - uses: actions/setup-node@v5
         with:
@@ -76,17 +79,18 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: .cache
-          key: e2e${{ env.FULL }}-${{ matrix.section }}-${{ hashFiles('e2e/**') }}
-          restore-keys: e2e${{ env.FULL }}-${{ matrix.section }}-
+          key: e2e${{ matrix.run }}-${{ matrix.section }}-${{ hashFiles('e2e/**') }}
+          restore-keys: e2e${{ matrix.run }}-${{ matrix.section }}-
       # The suite installs these load balancers by itself only when it runs as root.
       - if: ${{ env.FULL && matrix.section == 'grpc' }}
         run: sudo sh e2e/install-tools.sh haproxy nginx /usr/lib/nginx/modules/ngx_stream_module.so=libnginx-mod-stream
-      - if: ${{ matrix.section == 'containers' || matrix.section == 'kubernetes' }}
+      - if: ${{ contains(fromJSON('["cli", "containers", "kubernetes", "monitoring"]'), matrix.section) }}
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run ${FULL:+--full} "$SECTION"
+      - run: .ci/run ${RUN:+"--$RUN"} "$SECTION"
         env:
+          RUN: ${{ matrix.run }}
           SECTION: ${{ matrix.section }}
 
   # A failure here is a new finding, not a regression of the commit.

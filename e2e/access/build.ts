@@ -1,5 +1,5 @@
 // Builds and fetches what the suite runs, side by side, so that no test spends its time limit on a compiler.
-import { classSharingFlags } from '../harness/apache.ts'
+
 import {
   aliOnsProgram,
   goProgram,
@@ -7,9 +7,13 @@ import {
   javaProgram,
   rocketmqVersions,
 } from '../harness/builds.ts'
+import { classSharingFlags } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 
 await Promise.all([
-  ...Object.values(rocketmqVersions).map((version) => javaProgram('client', version)),
+  ...Object.values(rocketmqVersions)
+    .filter(isClientInRun)
+    .map((version) => javaProgram('client', version)),
   javaProgram('admin', rocketmqVersions.current),
   classSharingFlags(),
   goProgram(),

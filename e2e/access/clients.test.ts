@@ -6,6 +6,7 @@ import { languages, Sdk } from '../grpc/sdks.ts'
 import { type GrpcServers, startTogether } from '../grpc/servers.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import { startJavaClient } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { startAliOnsClient, startApogeeClient, startGoClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { CLUSTER_NAME, chosenTarget } from '../harness/target.ts'
@@ -77,7 +78,7 @@ function play<Client extends { kill(): Promise<void> }>(name: string, cast: Cast
 function playClients(): void {
   const common = [...basicScenarios(), batchScenario, ...richScenarios]
   const versions = isFullRun() ? Object.values(rocketmqVersions) : [rocketmqVersions.current]
-  for (const version of versions) {
+  for (const version of versions.filter(isClientInRun)) {
     const pop = version === rocketmqVersions.current ? popScenarios : []
     play(`Java ${version}`, {
       start: () => startJavaClient({ version, namesrvAddr: servers.namesrvAddr, dir }),

@@ -3,6 +3,7 @@ import { equal } from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { isReleaseRun } from '@apogee/base/testing'
 import { Sdk } from '../grpc/sdks.ts'
 import { grpcConf } from '../grpc/servers.ts'
 import { type ApogeeProcess, startApogeeProcess } from '../harness/apogee.ts'
@@ -20,6 +21,7 @@ const SCENARIO_MS = 120_000
 
 describe('a proxy in a process of its own', { concurrency: true }, () => {
   for (const kind of ['apogee', 'apache'] as const) {
+    if (kind === 'apache' && isReleaseRun()) continue
     describe(`in front of the broker of ${kind}`, { concurrency: true }, () => {
       const dir = temporaryFolder(`access-proxy-${kind}`)
       const ends: (() => unknown)[] = []

@@ -7,6 +7,7 @@ import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { startJavaClient } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { Proxies } from '../harness/proxies.ts'
 import { waitForRoute } from '../harness/raw-client.ts'
@@ -54,6 +55,7 @@ describe('signatures and TLS through remoting proxies', () => {
 
   describe('clients', { concurrency: true }, () => {
     for (const [name, version] of Object.entries(rocketmqVersions)) {
+      if (!isClientInRun(version)) continue
       describe(`Java ${version}`, { concurrency: 3 }, () => {
         let client: ClientProgram
         before(async () => {

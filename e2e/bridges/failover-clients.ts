@@ -8,6 +8,7 @@ import { knowsTopic } from '../harness/broker-facts.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
 import type { ClientProgram, SentMessage } from '../harness/client-program.ts'
 import { startMqadmin } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { freePorts, type RunningProcess, temporaryFolder } from '../harness/processes.ts'
 import { createTopic, RawClient, waitForRoute } from '../harness/raw-client.ts'
 import { readQueue } from '../harness/read-queue.ts'
@@ -80,7 +81,7 @@ async function startScene(): Promise<Scene> {
   // compete with the start of the clients.
   const admin = await startMqadmin(namesrvAddr, dir)
   match((await admin.run('brokerStatus', { b: a.address })).output, roleOf('SYNC_MASTER'))
-  const traffic = await ClientTraffic.start(clientKinds, TOPIC, place)
+  const traffic = await ClientTraffic.start(clientKinds.filter(isClientInRun), TOPIC, place)
   await traffic.consume('steady')
   traffic.startSending()
   return { namesrv, namesrvAddr, masters: [a, b], slaves: [as, bs], admin, traffic }

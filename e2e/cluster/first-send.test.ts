@@ -3,6 +3,7 @@
 import { rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster } from '../harness/cluster.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
@@ -24,7 +25,7 @@ test('a Java producer recovers when its first send to a new topic found no maste
     return !body.includes(master.address)
   })
   const sends = new Map<string, () => Promise<unknown>>()
-  for (const kind of ['java5', 'java4'] as const) {
+  for (const kind of (['java5', 'java4'] as const).filter(isClientInRun)) {
     const client = await startDefaultClient(kind, pair.namesrv.address, dir)
     t.after(() => client.kill())
     sends.set(kind, () => client.send(`New_${kind}`, 'first'))

@@ -9,6 +9,7 @@ import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { startJavaClient } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { requireSendOk, Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
@@ -88,7 +89,7 @@ test('default Java consumers resume after each of ten leader changes behind a ho
   const deliveries: Deliveries = new Map()
   const [producer] = await Promise.all([
     startConsumers(t, cluster, 5, deliveries),
-    startConsumers(t, cluster, 4, deliveries),
+    isClientInRun('java4') ? startConsumers(t, cluster, 4, deliveries) : null,
   ])
   const traffic = new Traffic<{ name: string; queueId: number }>()
   t.after(() => traffic.stop())

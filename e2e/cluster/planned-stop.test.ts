@@ -6,6 +6,7 @@ import { describe, type TestContext, test } from 'node:test'
 import { assertBound, isTimingRun } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import type { ClientKind } from './client-drivers.ts'
 import { assertOutage, type ClientUser, startDefaultUser } from './client-user.ts'
@@ -22,7 +23,9 @@ async function start(
   const group = await Cluster.start({ dir, topology: 'raft' })
   t.after(() => group.kill())
   const users = await Promise.all(
-    kinds.map((kind) => startDefaultUser(t, kind, group.namesrv.address, join(dir, kind))),
+    kinds
+      .filter(isClientInRun)
+      .map((kind) => startDefaultUser(t, kind, group.namesrv.address, join(dir, kind))),
   )
   for (const user of users) {
     await group.createTopic(user.topic, 4)

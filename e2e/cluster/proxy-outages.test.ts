@@ -8,6 +8,7 @@ import { Sdk } from '../grpc/sdks.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import { Cluster, type ClusterOptions } from '../harness/cluster.ts'
 import { startJavaClient } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { Proxies } from '../harness/proxies.ts'
 import { RawClient, waitForRoute } from '../harness/raw-client.ts'
@@ -41,7 +42,9 @@ async function startSite(t: TestContext, topology: Omit<ClusterOptions, 'dir'>):
   const proxies = await Proxies.start({ dir, namesrvAddr: cluster.namesrvAddr })
   t.after(() => proxies.kill())
   const users = await Promise.all(
-    KINDS.map((kind) => startDefaultUser(t, kind, proxies.address, join(dir, kind))),
+    KINDS.filter(isClientInRun).map((kind) =>
+      startDefaultUser(t, kind, proxies.address, join(dir, kind)),
+    ),
   )
   for (const { topic } of users) await cluster.createTopic(topic, 2)
   const catchUp = (): Promise<unknown> => Promise.all(users.map((user) => user.catchUp()))

@@ -8,6 +8,7 @@ import { apogeeCommand } from '../harness/apogee.ts'
 import { type ClientVersion, rocketmqVersions } from '../harness/builds.ts'
 import { Cluster, RAFT_GROUP } from '../harness/cluster.ts'
 import { startJavaClient, startMqadmin } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { startAliOnsClient, startGoClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { type ClientDriver, remotingDriver } from './client-drivers.ts'
@@ -32,7 +33,7 @@ async function start(
     remotingDriver(await startJavaClient({ version, namesrvAddr, dir }), { pollMs })
   const drivers = {
     java5: java(rocketmqVersions.current),
-    java4: java(rocketmqVersions.last4),
+    ...(isClientInRun('java4') && { java4: java(rocketmqVersions.last4) }),
     go: startGoClient(namesrvAddr, nodes[0]!.address, dir).then(remotingDriver),
     alions: startAliOnsClient(namesrvAddr, dir).then(remotingDriver),
   }

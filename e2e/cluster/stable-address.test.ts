@@ -6,6 +6,7 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import type { ClientKind } from './client-drivers.ts'
 import { assertOutage, type ClientUser, type Outage, startDefaultUser } from './client-user.ts'
@@ -26,7 +27,7 @@ async function start(t: TestContext): Promise<{ group: Cluster; users: ClientUse
   const group = await Cluster.start({ dir, topology: 'raft', nodeConfs: balancer.memberConfs })
   t.after(() => group.kill())
   const startUsers = (role: string): Promise<ClientUser[]> => {
-    const starts = KINDS.map((kind) => {
+    const starts = KINDS.filter(isClientInRun).map((kind) => {
       const address = kind === 'grpc' ? balancer.grpcAddress : group.namesrv.address
       return startDefaultUser(t, kind, address, join(dir, `${kind}_via_${role}`))
     })

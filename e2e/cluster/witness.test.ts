@@ -5,7 +5,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { assertBound } from '@apogee/base/testing'
+import { assertBound, isReleaseRun } from '@apogee/base/testing'
 import { commitOffset, committedOffset } from '../harness/broker-facts.ts'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { apogeeBin, rootFolder } from '../harness/builds.ts'
@@ -127,7 +127,8 @@ test('minInSyncReplicas=2 refuses sends with one copy, but serves consumers [ful
 
 /** The last release without witnesses. A shallow clone does not have it. */
 const RELEASE = '875286f1'
-const skip = spawnSync('git', ['cat-file', '-e', RELEASE], { cwd: rootFolder }).status !== 0
+const skip =
+  isReleaseRun() || spawnSync('git', ['cat-file', '-e', RELEASE], { cwd: rootFolder }).status !== 0
 
 function releasedProgram(): string {
   const parent = temporaryFolder('release')

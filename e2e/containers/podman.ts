@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, globSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
+import { refuseInReleaseRun } from '@apogee/base/testing'
 import { cacheFolder, lock, rootFolder } from '../harness/builds.ts'
 import {
   type CommandResult,
@@ -117,6 +118,7 @@ function importBase(
  * image to take instead.
  */
 export async function apogeeImage(makeBase: () => Promise<string> = baseImage): Promise<string> {
+  refuseInReleaseRun('a container')
   const given = process.env['APOGEE_TEST_IMAGE']
   if (given !== undefined) return given
   const base = await makeBase()

@@ -1,6 +1,7 @@
 // Starts a NameServer and two masters of Apache RocketMQ, of an earlier release or of the checkout.
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { refuseInReleaseRun } from '@apogee/base/testing'
 import { startApacheNamesrv, startApacheProxy } from '../harness/apache.ts'
 import { startApogeeProcess, untilBooted } from '../harness/apogee.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
@@ -21,6 +22,7 @@ export interface ComparedSite extends Site {
 /** Returns the source tree of a release, which is installed from git history, or otherwise that of the checkout. */
 export async function sourceTreeOf(server: Server): Promise<string> {
   if (server === 'apache' || server === 'checkout') return rootFolder
+  refuseInReleaseRun(`Apogee ${server}`)
   const commit = RELEASES[server]
   return await cached(join(cacheFolder, 'releases', commit), [], async (folder) => {
     const run = (command: string, ...args: string[]): Promise<string> =>

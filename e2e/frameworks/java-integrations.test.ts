@@ -2,6 +2,7 @@
 import { deepEqual } from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { isReleaseRun } from '@apogee/base/testing'
 import { startCluster } from 'apogee'
 import { compileJava, rocketmqVersions } from '../harness/builds.ts'
 import { javaArguments } from '../harness/java.ts'
@@ -43,7 +44,10 @@ test('a Camel route sends and consumes a message with a tag', async (t) => {
   deepEqual(await run(t, 'CamelRoute', jars), ['order 2, paid'])
 })
 
-test("only the committed message of Seata's TCC resource arrives", async (t) => {
+// This test uses an old client.
+test("only the committed message of Seata's TCC resource arrives", {
+  skip: isReleaseRun(),
+}, async (t) => {
   const jars = await mavenJars(
     'org.apache.seata:seata-all:2.6.0',
     'org.apache.rocketmq:rocketmq-client:5.0.0',

@@ -1,17 +1,11 @@
 // Apache RocketMQ's own NameServer and broker as a target.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { isFullRun } from '@apogee/base/testing'
-import {
-  cached,
-  cacheFolder,
-  rocketmqJars,
-  rocketmqVersions,
-  rootFolder,
-  server4Jars,
-} from './builds.ts'
+import { refuseInReleaseRun } from '@apogee/base/testing'
+import { rocketmqJars, rocketmqVersions, server4Jars } from './builds.ts'
+import { archiveFlags } from './class-archive.ts'
 import { javaArguments } from './java.ts'
-import { mustRun, RunningProcess, temporaryFolder } from './processes.ts'
+import { RunningProcess, temporaryFolder } from './processes.ts'
 import {
   type BrokerConf,
   CLUSTER_NAME,
@@ -25,7 +19,6 @@ import {
 
 const STOP_TIMEOUT_MS = 90_000
 const BOOT_TIMEOUT_MS = 120_000
-const ARCHIVE_TIMEOUT_MS = 300_000
 const BOOT_LINE = /boot success|startup successfully/
 /**
  * Servers that boot at the same time. A boot keeps a core busy for seconds: when tests that run side by side start eight of
@@ -68,27 +61,9 @@ interface Jvm {
   inside?: readonly string[]
 }
 
-/**
- * Returns the JVM options for a class data sharing archive of the current version's jars, which makes the start of its
- * servers, clients and tools cheaper. The gate starts too few JVMs to repay the cost of building the archive.
- */
-export async function classSharingFlags(): Promise<string[]> {
-  if (!isFullRun()) return []
+/** Runs a broker until it has registered. */
+async function trainBroker(flags: readonly string[]): Promise<void> {
   const jars = await rocketmqJars(rocketmqVersions.current)
-  const folder = join(cacheFolder, 'peers', 'class-archive')
-  const classList = join(folder, 'classes.txt')
-  const archiveFlag = `-XX:SharedArchiveFile=${join(folder, 'classes.jsa')}`
-  await cached(folder, [join(rootFolder, 'e2e', 'java', 'pom.xml')], async () => {
-    await listBrokerClasses(jars, classList)
-    const args = ['-Xshare:dump', '-XX:+UseSerialGC', `-XX:SharedClassListFile=${classList}`]
-    args.push(archiveFlag, '-cp', join(jars, '*'))
-    await mustRun({ command: 'java', args, timeoutMs: ARCHIVE_TIMEOUT_MS })
-  })
-  return [archiveFlag]
-}
-
-/** Writes the names of the classes that a broker loads until it has registered. Clients need most of them too. */
-async function listBrokerClasses(jars: string, file: string): Promise<void> {
   const product: Product = {
     ...apache,
     startNamesrv: (dir, listenPort) => {
@@ -97,12 +72,11 @@ async function listBrokerClasses(jars: string, file: string): Promise<void> {
     },
     startBroker: (dir, conf, namesrvAddr) => {
       const args = ['-c', writeBrokerConf(dir, { ...conf, namesrvAddr })]
-      const flags = [`-XX:DumpLoadedClassList=${file}`]
       return bootJava('broker', dir, BROKER_MAIN, args, { jars, flags })
     },
   }
   const target = await startProduct(product, { dir: temporaryFolder('class-list') })
-  // A kill could truncate the last line of the list.
+  // A kill could truncate the last line of the class list.
   await target.stop()
 }
 
@@ -114,8 +88,9 @@ async function startJava(
   fixedHeap?: string,
   inside: readonly string[] = [],
 ): Promise<RunningProcess> {
+  refuseInReleaseRun(`Apache's ${role}`)
   const jars = await rocketmqJars(rocketmqVersions.current)
-  const flags = await classSharingFlags()
+  const flags = await archiveFlags('server', trainBroker)
   return await inTurn(() => bootJava(role, dir, main, args, { jars, flags, fixedHeap, inside }))
 }
 
@@ -194,6 +169,7 @@ async function startJava4(
   main: string,
   confFile: string,
 ): Promise<RunningProcess> {
+  refuseInReleaseRun(`Apache's ${role}`)
   const jars = await server4Jars(role)
   // This version does not start without a logging configuration in its home directory.
   mkdirSync(join(dir, 'conf'), { recursive: true })

@@ -12,6 +12,8 @@ import {
 } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { refuseInReleaseRun } from '@apogee/base/testing'
+import { QUICK_START } from './java.ts'
 import { mustRun } from './processes.ts'
 
 const e2eFolder: string = join(import.meta.dirname, '..')
@@ -130,6 +132,7 @@ export async function compileJava(
   folder: string,
 ): Promise<void> {
   const args = ['-nowarn', '-proc:none', '-source', '11', '-target', '11', '-Xlint:-options']
+  args.push('-J-XX:TieredStopAtLevel=1', '-J-XX:+UseSerialGC')
   args.push('-cp', join(jars, '*'), '-d', folder, ...sources)
   await mustRun({ command: 'javac', args, timeoutMs: BUILD_TIMEOUT_MS })
 }
@@ -148,6 +151,7 @@ async function installPackage(sources: string, folder: string): Promise<void> {
 
 /** The jars of one RocketMQ version: all of 5.5.0 (servers, tools, examples, client), the client alone of 4.9.8. */
 export async function rocketmqJars(version: ClientVersion): Promise<string> {
+  if (version !== rocketmqVersions.current) refuseInReleaseRun(`the Java client ${version}`)
   const pom = join(
     e2eFolder,
     'java',
@@ -253,6 +257,7 @@ export const grpcPrograms = {
       'java',
       '-Xmx256m',
       '-XX:TieredStopAtLevel=1',
+      ...QUICK_START,
       '-cp',
       `${classes}:${jars}/*`,
       'client.Grpc',

@@ -1,11 +1,13 @@
 // Starts JVMs with the unmodified Java client, or with Apache's mqadmin.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { classSharingFlags } from './apache.ts'
+import { startApogee } from './apogee.ts'
 import { type ClientVersion, javaProgram, rocketmqVersions } from './builds.ts'
+import { archiveFlags } from './class-archive.ts'
 import { ClientProgram, type CommandArguments, requestTimeout } from './client-program.ts'
 import { javaArguments } from './java.ts'
-import { RunningProcess } from './processes.ts'
+import { RunningProcess, temporaryFolder } from './processes.ts'
+import { createTopic, waitForRoute } from './raw-client.ts'
 
 const READY_TIMEOUT_MS = 60_000
 
@@ -25,7 +27,38 @@ interface JavaClientOptions {
   args?: CommandArguments
 }
 
+/** Returns the JVM options that make the start of the current version's clients and tools cheaper. */
+export function classSharingFlags(): Promise<string[]> {
+  return archiveFlags('client', trainClient)
+}
+
+/** Sends and consumes a message. */
+async function trainClient(flags: readonly string[]): Promise<void> {
+  const dir = temporaryFolder('class-list')
+  await using cleanup = new AsyncDisposableStack()
+  const target = await startApogee({ dir })
+  cleanup.defer(() => target.kill())
+  const { brokerAddr, namesrvAddr } = target
+  const client = await launchClient({ version: rocketmqVersions.current, namesrvAddr, dir }, flags)
+  // A kill could truncate the last line of the class list.
+  cleanup.defer(() => client.stop())
+  const name = 'training'
+  await createTopic(brokerAddr, name, 1)
+  await waitForRoute(namesrvAddr, name)
+  await client.run('send', { topic: name })
+  await client.run('start-consumer', { name, topic: name, group: name })
+  await client.run('await-consumer', { name, expected: 1, timeoutMs: READY_TIMEOUT_MS })
+}
+
 export async function startJavaClient(options: JavaClientOptions): Promise<ClientProgram> {
+  const flags = options.version === rocketmqVersions.current ? await classSharingFlags() : []
+  return await launchClient(options, flags)
+}
+
+async function launchClient(
+  options: JavaClientOptions,
+  flags: readonly string[],
+): Promise<ClientProgram> {
   const home = join(options.dir, `java-${options.version}`)
   const serializeType = options.serializeType ?? 'JSON'
   const [command, ...words] = [...(options.inside ?? []), 'java']
@@ -38,7 +71,7 @@ export async function startJavaClient(options: JavaClientOptions): Promise<Clien
         main: 'client.Main',
         args: ['serve'],
         home,
-        flags: options.version === rocketmqVersions.current ? await classSharingFlags() : [],
+        flags,
         ...(options.heap === undefined ? {} : { heap: options.heap }),
         properties: {
           'rocketmq.serialize.type': serializeType,

@@ -2,6 +2,7 @@
 import { deepEqual } from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { isReleaseRun } from '@apogee/base/testing'
 import { Breach } from '@apogee/base/testing/breach'
 import { SECURED } from '@apogee/broker/testing'
 import { nodeEnv } from '@apogee/env/node'
@@ -109,6 +110,11 @@ async function run(release: Release, { other, ...given }: Case): Promise<string[
 
 describe('the checkout delivers every message and keeps every table', { concurrency: 2 }, () => {
   for (const [title, one] of Object.entries(CASES).filter(([name]) => isSelected(name))) {
+    if (isReleaseRun()) {
+      if (one.other === undefined)
+        test(title, async () => deepEqual(await run('checkout', one), []))
+      continue
+    }
     test(title, async (t) => {
       const [now, before] = await Promise.all([run('checkout', one), run('0.7.0', one)])
       t.diagnostic(`0.7.0 has ${before.length} problems: ${before.slice(0, 3).join('; ')}`)

@@ -6,6 +6,7 @@ import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { delayConf } from '../harness/delay-levels.ts'
 import { startJavaClient } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { withSecondTry } from '../harness/second-try.ts'
 import { endTarget, startTarget } from '../harness/start-target.ts'
@@ -34,6 +35,7 @@ describe(`Java clients with ${chosenTarget()}`, () => {
   })
 
   for (const [number, { version, serializeType }] of clients.entries()) {
+    if (!isClientInRun(version)) continue
     describe(`${version} ${serializeType}`, { concurrency: 4 }, () => {
       let client: ClientProgram
       before(async () => {

@@ -4,14 +4,14 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
-import { rootFolder } from '../harness/builds.ts'
+import { apogeeBin } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startMqadmin } from '../harness/java-client.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { endTarget, startTarget } from '../harness/start-target.ts'
 import type { Target } from '../harness/target.ts'
 
-const PROGRAM = join(rootFolder, 'packages/apogee/bin/mqadmin.js')
+const PROGRAM = join(apogeeBin, '../mqadmin.js')
 const DECIMALS = /\d+\.\d+(?![.:\d])/g
 
 interface Step {

@@ -21,6 +21,7 @@ import type { ClientProgram, CommandArguments, CommandResults } from '../harness
 import { delayConf } from '../harness/delay-levels.ts'
 import { assertDelivered } from '../harness/expect.ts'
 import { startJavaClient } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { startGoClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { Proxies } from '../harness/proxies.ts'
@@ -218,7 +219,7 @@ describe('through proxies in front of two masters', () => {
   describe('clients that name the broker', { concurrency: true }, () => {
     const { current, last4 } = rocketmqVersions
     testProgram(`Java ${current}`, () => startJava(current), [...popScenarios, ...javaScenarios])
-    testProgram(`Java ${last4}`, () => startJava(last4), javaScenarios)
+    if (isClientInRun(last4)) testProgram(`Java ${last4}`, () => startJava(last4), javaScenarios)
     describe("Apogee's client", { concurrency: 8 }, testOwnClient)
   })
 

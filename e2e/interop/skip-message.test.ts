@@ -5,6 +5,7 @@ import { startSingle } from '../browser/clusters.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
+import { isClientInRun } from '../harness/old-clients.ts'
 import { endAllProcesses, temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
 
@@ -56,6 +57,7 @@ async function skips(
 
 describe('skipping the blocking message', { concurrency: true }, () => {
   for (const [number, version] of [rocketmqVersions.current, rocketmqVersions.last4].entries()) {
+    if (!isClientInRun(version)) continue
     const client = startJavaClient({
       version,
       namesrvAddr: scene.nameserver,

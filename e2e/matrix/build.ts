@@ -1,6 +1,6 @@
-// Builds the programs for every version before the tests start, so that the builds do not compete with them.
+// Builds the programs for the versions of this run before the tests start, so that they do not compete.
 import { tmpdir } from 'node:os'
 import { commandOf } from '../programs/clients.ts'
-import { VERSIONS } from './table.ts'
+import { RUN_VERSIONS } from './run-versions.ts'
 
-for (const version of VERSIONS) await commandOf(version, tmpdir())
+for (const version of RUN_VERSIONS) await commandOf(version, tmpdir())

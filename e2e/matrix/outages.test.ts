@@ -6,6 +6,7 @@ import { type Client, programsOf } from '../programs/clients.ts'
 import { isSelected, type Observations } from '../programs/driver.ts'
 import { perform, type Site } from '../programs/operator.ts'
 import { type ClusterSite, Network } from './network.ts'
+import { RUN_VERSIONS } from './run-versions.ts'
 import { exceptionOf, MASTER_DIES, type Path, titleOf, VERSIONS } from './table.ts'
 
 const TWO_MASTERS = { topology: 'masters', masters: 2 } as const
@@ -80,7 +81,7 @@ describe('outages', { concurrency: 2 }, () => {
     'retries from the brokers': '50',
   })
   testProgram([newest('java'), 'direct', 'masterDies'], direct, MASTER_DIES)
-  for (const client of VERSIONS) {
+  for (const client of RUN_VERSIONS) {
     if (client.library !== 'java' || client.omitsBrokerName === true) continue
     testProgram(
       [client, 'proxied', 'masterDies'],

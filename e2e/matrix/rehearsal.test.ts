@@ -12,7 +12,8 @@ import { writeConf } from '../harness/target.ts'
 import { commandOf, programsOf, usesGrpc } from '../programs/clients.ts'
 import { Driver, isSelected } from '../programs/driver.ts'
 import { PROGRAM_CONF, type Site } from '../programs/operator.ts'
-import { titleOf, VERSIONS } from './table.ts'
+import { RUN_VERSIONS } from './run-versions.ts'
+import { titleOf } from './table.ts'
 
 const TOPIC = 'backlog'
 const relays: Server[] = []
@@ -52,7 +53,7 @@ async function startProduction(dir: string): Promise<string> {
 }
 
 describe('a rehearsal copy', { concurrency: 3 }, () => {
-  const selected = VERSIONS.filter((client) => isSelected(`${titleOf(client)} rehearsal`))
+  const selected = RUN_VERSIONS.filter((client) => isSelected(`${titleOf(client)} rehearsal`))
   if (selected.length === 0) return
   let copy: Site
   let grpcAddress: string

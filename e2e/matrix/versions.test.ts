@@ -5,6 +5,7 @@ import { type Program, programsOf, usesGrpc } from '../programs/clients.ts'
 import { type Driver, isSelected, type Observations } from '../programs/driver.ts'
 import type { Site } from '../programs/operator.ts'
 import { type ClusterSite, Network } from './network.ts'
+import { RUN_VERSIONS } from './run-versions.ts'
 import {
   EXCEPTIONS,
   exceptionOf,
@@ -98,7 +99,7 @@ test('every exception names a tested case, and differs from the guarantee', () =
 })
 
 describe('client versions', { concurrency: VERSIONS_AT_ONCE }, () => {
-  const selected = VERSIONS.filter((client) => casesOf(client).length > 0)
+  const selected = RUN_VERSIONS.filter((client) => casesOf(client).length > 0)
   if (selected.length === 0) return
   before(async () => {
     network = await Network.create('apogee-versions', 75)

@@ -1,6 +1,8 @@
 // Builds the programs for each client version. Java sources are compiled once, and run with the jars of every version.
 import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { join, parse } from 'node:path'
+import { TESTED_CLIENTS } from '@apogee/admin'
+import { refuseInReleaseRun } from '@apogee/base/testing'
 import { cached, cacheFolder, compileJava, rocketmqVersions } from '../harness/builds.ts'
 import { javaArguments } from '../harness/java.ts'
 import { mavenJars } from '../harness/maven.ts'
@@ -33,6 +35,10 @@ export function isWritten(library: string): library is 'cpp' | 'csharp' {
   return library === 'cpp' || library === 'csharp'
 }
 
+export function isNewest({ library, version }: Client): boolean {
+  return version === TESTED_CLIENTS[library].at(-1)
+}
+
 export function usesGrpc(library: string): boolean {
   return library === 'grpc' || library === 'rust'
 }
@@ -60,6 +66,7 @@ export function inputsOf(library: string, program: Program): string[] {
 
 /** Builds the programs if necessary, and returns the command that runs them. Clients write their files below `home`. */
 export async function commandOf({ library, version }: Client, home: string): Promise<string[]> {
+  if (!isNewest({ library, version })) refuseInReleaseRun(`the ${library} client ${version}`)
   if (library === 'go') return ['env', `HOME=${home}`, await goBinary(version)]
   if (library === 'rust') return ['env', `HOME=${home}`, await rustBinary()]
   if (library === 'python') {

@@ -1,19 +1,22 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import type { Run } from '../test/runs.ts'
+import { RUNS, type Run } from '../test/runs.ts'
+import { isResumable } from './passed.ts'
 
 export const USAGE = `.ci/run [RUN] [OPTION...] [SECTION...]
 
 Without RUN, the gate runs.
-  --full         regression: every suite, with fixed seeds and no bounds on time or memory
-  --timing       the tests that have such bounds, one at a time; needs an idle machine
-  --explore      the randomized tests and the simulators, with new seeds
+  --release        the tests that need only this checkout's servers and current clients; never resumes
+  --compatibility  the tests that need Apache's servers, old clients, earlier releases or containers
+  --full           both: every suite, with fixed seeds and no bounds on time or memory
+  --timing         the tests that have such bounds, one at a time; needs an idle machine
+  --explore        the randomized tests and the simulators, with new seeds
 
-  --list         print the selected sections instead of running them
-  --since REF    select the suites that the changes since this commit affect
-  --jobs N       run N sections at a time; the default is the number of cores
-  --again        with --full: also run the sections that have passed on this commit
-  --minutes M    with --explore: the time for the simulators; the default is 20`
+  --list           print the selected sections instead of running them
+  --since REF      select the suites that the changes since this commit affect
+  --jobs N         run N sections at a time; the default is the number of cores
+  --again          with --full or --compatibility: also run the sections that have passed on this commit
+  --minutes M      with --explore: the time for the simulators; the default is 20`
 
 export class UsageError extends Error {}
 
@@ -32,6 +35,7 @@ export interface Options {
 /** These change what the tests check, so that a pass would say nothing about the commit. */
 const RESERVED_VARIABLES = [
   'APOGEE_FULL',
+  'APOGEE_RELEASE',
   'APOGEE_TIMING',
   'APOGEE_LONG',
   'APOGEE_SEED',
@@ -46,11 +50,11 @@ const RESERVED_VARIABLES = [
 
 export function readOptions(args: readonly string[], env: NodeJS.ProcessEnv): Options {
   const { positionals: names, values } = parse(args)
-  const [run = 'gate', otherRun] = (['full', 'timing', 'explore'] as const).filter((one) => {
-    return values[one] === true
-  })
+  const [run = 'gate', otherRun] = RUNS.filter((one) => one !== 'gate' && values[one] === true)
   if (otherRun !== undefined) throw new UsageError(`--${run} cannot be used with --${otherRun}`)
-  if (values.again === true && run !== 'full') throw new UsageError('--again requires --full')
+  if (values.again === true && !isResumable(run)) {
+    throw new UsageError('--again requires --full or --compatibility')
+  }
   if (values.minutes !== undefined && run !== 'explore') {
     throw new UsageError('--minutes requires --explore')
   }
@@ -81,7 +85,8 @@ export function readOptions(args: readonly string[], env: NodeJS.ProcessEnv): Op
 function parse(args: readonly string[]) {
   const flag = { type: 'boolean' } as const
   const text = { type: 'string' } as const
-  const flags = { full: flag, timing: flag, explore: flag, again: flag, list: flag, help: flag }
+  const runs = { release: flag, compatibility: flag, full: flag, timing: flag, explore: flag }
+  const flags = { ...runs, again: flag, list: flag, help: flag }
   const options = { ...flags, since: text, jobs: text, minutes: text }
   try {
     return parseArgs({ args: [...args], options, allowPositionals: true })

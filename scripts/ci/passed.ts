@@ -1,17 +1,25 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Run } from '../test/runs.ts'
+
+/** Whether a run skips the sections that have passed. The release run must pass in one piece. */
+export function isResumable(run: Run): boolean {
+  return run === 'full' || run === 'compatibility'
+}
 
 /**
- * The sections of the regression run that have passed on the current commit. With uncommitted changes, or outside a git
+ * The sections of one kind of run that have passed on the current commit. With uncommitted changes, or outside a git
  * repository, no commit describes the files, so nothing counts as passed and nothing is recorded.
  */
 export class PassedSections {
   private readonly root: string
+  private readonly run: Run
   private readonly commit: string | null
 
-  constructor(root: string) {
+  constructor(root: string, run: Run) {
     this.root = root
+    this.run = run
     this.commit = this.cleanCommit()
   }
 
@@ -33,7 +41,7 @@ export class PassedSections {
   }
 
   private folderOf(commit: string): string {
-    return join(this.root, '.cache', 'passed', commit)
+    return join(this.root, '.cache', 'passed', commit, this.run)
   }
 
   private cleanCommit(): string | null {

@@ -23,7 +23,7 @@ export function sectionsOf(run: Run, exploreMinutes: number): Section[] {
   const sections = SUITES.filter((suite) => filesOf(suite, run).length > 0).map((suite) => {
     return suiteSection(suite, run)
   })
-  if (run === 'timing') return sections
+  if (run === 'timing' || run === 'compatibility') return sections
   if (run === 'explore') return [newSeeds(exploreMinutes), ...sections]
   return [npmSection('check', ['run', 'check']), ...sections]
 }
@@ -60,13 +60,13 @@ function npmSection(name: string, args: readonly string[]): Section {
 function suiteSection(suite: Suite, run: Run): Section {
   const script = suite.name === 'test' ? ['test'] : ['run', `test:${suite.name}`]
   const plain = npmSection(suite.name, [...script, '--', '--run', run])
-  const isBackground = suite.name === 'simulator' && run === 'full'
+  const isBackground = suite.name === 'simulator' && (run === 'full' || run === 'release')
   return {
     name: suite.name,
     command: suite.needsRoot === true ? asRoot(plain.command) : plain.command,
     limitMinutes: isBackground ? BACKGROUND_LIMIT_MINUTES : LIMIT_MINUTES,
     isBackground,
-    isExclusive: suite.isExclusive === true,
+    isExclusive: suite.isExclusive === true && run !== 'release',
     startsServers: suite.kind === 'e2e',
   }
 }

@@ -17,7 +17,7 @@ export interface Suite {
   /** A script, relative to this file, that builds the clients, so that the builds do not compete with tests. */
   readonly build?: string
   readonly needsRoot?: boolean
-  /** Whether the suite claims so much CPU time that it would starve the servers of another one. */
+  /** Whether the suite's containers claim so much CPU time that they would starve the servers of another one. */
   readonly isExclusive?: boolean
   /** The part of a `long` or `e2e` suite that the gate runs. It can be a pattern. */
   readonly gateFile?: string
@@ -50,6 +50,7 @@ export const SUITES: readonly Suite[] = [
     isExclusive: true,
     tools: [...PODMAN, NFT, 'containerd', '/usr/lib/cni/ptp=containernetworking-plugins'],
   }),
+  e2e('integrity', { concurrency: 1 }),
   e2e('migration', { concurrency: 1 }),
   e2e('bridges', { concurrency: 1 }),
   e2e('client', { concurrency: 2 }, 'e2e/client/**/*.test.ts'),
@@ -99,7 +100,6 @@ export const SUITES: readonly Suite[] = [
     ],
   }),
   e2e('exchange', { concurrency: 3 }),
-  e2e('integrity', { concurrency: 1 }),
   e2e('hostile', { concurrency: 1 }),
   e2e('monitoring', {
     concurrency: 2,

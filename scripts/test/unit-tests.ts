@@ -61,8 +61,11 @@ export function quickTests(): string[] {
   return unitTests().filter((file) => !slow.has(file))
 }
 
+let foundSlow: string[] | undefined
+
 export function slowTests(): string[] {
-  return globSync(SLOW)
+  foundSlow ??= globSync(SLOW)
+  return [...foundSlow]
 }
 
 export function longRealTimeTests(): string[] {
@@ -85,7 +88,7 @@ function longTests(): string[] {
 }
 
 /** Whether a test file passes a `long` value to one of the helpers in packages/base/src/testing/seeds.ts. */
-function hasLongForm(file: string): boolean {
+export function hasLongForm(file: string): boolean {
   const text = readFileSync(file, 'utf8')
   return text.includes("from '@apogee/base/testing'") && /\bquick: [^}]*\blong: /.test(text)
 }

@@ -1,8 +1,8 @@
 // Downloads and builds the programs and images of the test cluster. This needs a network, so it runs outside the sandbox.
 import { dirname, join } from 'node:path'
 import { apogeeImage, pauseImage, podman } from '../../containers/podman.ts'
-import { classSharingFlags } from '../../harness/apache.ts'
 import { condaProgram, javaProgram, rocketmqVersions } from '../../harness/builds.ts'
+import { classSharingFlags } from '../../harness/java-client.ts'
 
 export interface Tools {
   /** The folder with helm and the programs of Kubernetes. */

@@ -7,6 +7,23 @@ export function isFullRun(): boolean {
   return isEnabled('APOGEE_FULL')
 }
 
+/**
+ * Whether to omit the cases that need Apache's servers, an old client, an earlier release or a container. The
+ * compatibility run includes every test file that uses this function, with all of its cases.
+ */
+export function isReleaseRun(): boolean {
+  return isEnabled('APOGEE_RELEASE')
+}
+
+/** Fails the release run, even if the caller catches the error. Call it before starting what that run must not need. */
+export function refuseInReleaseRun(what: string): void {
+  if (!isReleaseRun()) return
+  process.exitCode = 1
+  throw new Error(
+    `the release run must not use ${what}; list the file in scripts/test/runs.ts, or omit the case if isReleaseRun()`,
+  )
+}
+
 /** Whether the tests have an idle machine to themselves. */
 export function isTimingRun(): boolean {
   return isEnabled('APOGEE_TIMING')

@@ -1,4 +1,10 @@
-export { assertBound, isFullRun, isTimingRun } from './full-run.ts'
+export {
+  assertBound,
+  isFullRun,
+  isReleaseRun,
+  isTimingRun,
+  refuseInReleaseRun,
+} from './full-run.ts'
 export { type Command, replayFolder, type Script } from './script.ts'
 export {
   byForm,
