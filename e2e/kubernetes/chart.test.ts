@@ -10,6 +10,7 @@ import { testOtherShapes } from './other-shapes.ts'
 import { testProcedures, testUpgrades } from './procedures.ts'
 import { testRaftRelease } from './raft-release.ts'
 import { defineMonitoringKinds, testRendering } from './rendering.ts'
+import { testStandbySite } from './standby-site.ts'
 
 const sysctlsBefore = readSysctls()
 const cluster = await Cluster.start()
@@ -25,6 +26,7 @@ describe('tests that allow failed sends', { concurrency: 3 }, () => {
     describe('the other shapes', () => testOtherShapes(cluster))
     describe('starting servers', () => testStartingServers(cluster))
   })
+  describe('two sites', () => testStandbySite(cluster))
 })
 // With more than two releases, starting pods can starve a Raft leader of CPU time, and the election fails sends.
 describe('tests that allow no failed send', { concurrency: 2 }, () => {
