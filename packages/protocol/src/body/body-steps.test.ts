@@ -84,7 +84,10 @@ test('decoding and encoding in steps give the values, errors and bytes of the pl
 test('a large value of the wrong type gives the same error in steps', () => {
   const values = [`[${joined(300, String)}]`, `{${joined(300, (i) => `"k${i}":[]`)}}`]
   for (const value of values) {
-    for (const json of [value, ...['names', 'table', 'queues'].map((it) => `{"${it}":${value}}`)]) {
+    for (const json of [
+      value,
+      ...['names', 'table', 'queues', 'Names', 'Table'].map((it) => `{"${it}":${value}}`),
+    ]) {
       const bytes = Buffer.from(json)
       deepEqual(runSteps(decodeBodySteps(Everything, bytes)), decodeBody(Everything, bytes))
     }

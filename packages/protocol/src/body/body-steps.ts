@@ -1,7 +1,7 @@
 // Encodes and decodes bodies of any size in steps. The bytes, values and errors are those of `encodeBody` and `decodeBody`.
 
 import { type Decoded, Malformed, type Steps } from '@apogee/base'
-import { type BodyCodec, decodeBody, readValue } from './codec.ts'
+import { type BodyCodec, decodeBody, isInvalidBody, readValue } from './codec.ts'
 import { type JsonLimits, JsonReader } from './json-reader.ts'
 import { type JsonOutput, type JsonSpelling, writeJsonSteps } from './json-writer.ts'
 
@@ -39,6 +39,17 @@ export function* decodeBodySteps<T>(
   limits: JsonLimits = {},
 ): Steps<Decoded<T>> {
   if (bytes.length === 0) return decodeBody(codec, bytes)
+  const value = yield* decodeOnce(codec, bytes, limits)
+  if (!isInvalidBody(value)) return value
+  const exact = yield* decodeOnce(codec, bytes, { ...limits, hasExactKeys: true })
+  return exact instanceof Malformed ? value : exact
+}
+
+function* decodeOnce<T>(
+  codec: BodyCodec<T>,
+  bytes: Uint8Array,
+  limits: JsonLimits,
+): Steps<Decoded<T>> {
   const reader = new JsonReader(bytes, limits)
   const value = yield* readValue(codec, reader, '$')
   const problem = reader.finish()

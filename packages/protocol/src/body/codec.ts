@@ -49,13 +49,29 @@ function* skipWrong(reader: JsonReader, path: string, wanted: string): Steps<Mal
   return wrong(path, wanted)
 }
 
-/** Reads a body. Errors: BODY_EMPTY, BODY_INVALID (a member of the wrong type), and those of `parseFastjson`. */
+/**
+ * Reads a body. Errors: BODY_EMPTY, BODY_INVALID (a member of the wrong type), and those of `parseFastjson`.
+ *
+ * Releases up to 0.8.0 ignored other spellings of field names, so an invalid body is read again without any of them.
+ * Dropping only the invalid field could, for example, create an access rule without its restriction.
+ */
 export function decodeBody<T>(
   codec: BodyCodec<T>,
   bytes: Uint8Array,
   limits?: JsonLimits,
 ): Decoded<T> {
   if (bytes.length === 0) return new Malformed('BODY_EMPTY', 'a body is required')
+  const value = decodeOnce(codec, bytes, limits)
+  if (!isInvalidBody(value)) return value
+  const exact = decodeOnce(codec, bytes, { ...limits, hasExactKeys: true })
+  return exact instanceof Malformed ? value : exact
+}
+
+export function isInvalidBody(value: unknown): boolean {
+  return value instanceof Malformed && value.code === 'BODY_INVALID'
+}
+
+function decodeOnce<T>(codec: BodyCodec<T>, bytes: Uint8Array, limits?: JsonLimits): Decoded<T> {
   const value = parseFastjson(bytes, limits)
   return value instanceof Malformed ? value : codec.decode(value, '$')
 }
@@ -314,7 +330,8 @@ export function entriesOf<K, V>(
       if (absent(value)) return entries
       if (!(value instanceof JsonMap)) return wrong(path, 'an object')
       for (const [text, member] of value.fields) {
-        const problem = add(entries, parseFastjson(Buffer.from(text)), member, path)
+        const key = parseFastjson(Buffer.from(text), { hasExactKeys: value.hasExactKeys })
+        const problem = add(entries, key, member, path)
         if (problem !== null) return problem
       }
       for (const pair of value.pairs) {
@@ -348,8 +365,8 @@ function* readPairs<K, V>(
   // As in `decode`, the entries with quoted keys come first.
   const quoted = new Map<string, Decoded<BodyEntry<K, V>>>()
   const bare: Decoded<BodyEntry<K, V>>[] = []
-  yield* reader.members(function* (key) {
-    const json = typeof key === 'string' ? parseFastjson(Buffer.from(key)) : key
+  yield* reader.members(function* (key, { hasExactKeys }) {
+    const json = typeof key === 'string' ? parseFastjson(Buffer.from(key), { hasExactKeys }) : key
     const readKey = json instanceof Malformed ? json : keyCodec.decode(json, `${path} key`)
     const entry = entryOf(readKey, yield* readValue(codec, reader, `${path} value`))
     if (typeof key === 'string') quoted.set(key, entry)
@@ -385,7 +402,8 @@ export function record<T extends object>(
       if (!(value instanceof JsonMap)) {
         if (!absent(value)) return wrong(path, 'an object')
       }
-      const fields = absent(value) ? undefined : names.resolve(value.fields)
+      const fields =
+        absent(value) || value.hasExactKeys ? value?.fields : names.resolve(value.fields)
       const result: Record<string, unknown> = {}
       for (const [member, codec] of codecs) {
         const read = codec.decode(fields?.get(member), `${path}.${member}`)
@@ -418,7 +436,7 @@ function* readRecord(
     if (typeof key !== 'string' || member === undefined) yield* reader.tree()
     else byKey.set(key, yield* readValue(codecs.get(member)!, reader, `${path}.${member}`))
   })
-  const found = names.resolve(byKey)
+  const found = reader.hasExactKeys ? byKey : names.resolve(byKey)
   const result: Record<string, unknown> = {}
   for (const [member, codec] of codecs) {
     const read = found.has(member)

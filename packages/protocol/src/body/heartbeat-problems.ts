@@ -1,6 +1,7 @@
 // Diagnoses heartbeats from which the broker cannot register the consumers that their client meant.
+import { isMalformed } from '@apogee/base'
 import { FieldNames } from './field-names.ts'
-import type { HeartbeatData } from './heartbeat.ts'
+import { HeartbeatData } from './heartbeat.ts'
 import { parseFastjson } from './json-reader.ts'
 import { JsonMap } from './json-value.ts'
 
@@ -17,7 +18,11 @@ export function heartbeatProblem(data: HeartbeatData, bytes: Uint8Array): string
   }
   if (data.consumerDataSet.length > 0) return null
   const json = parseFastjson(bytes)
-  for (const [key, value] of json instanceof JsonMap ? json.fields : []) {
+  if (!(json instanceof JsonMap)) return null
+  // `decodeBody` ignores capitalized keys if one of their values is invalid.
+  const meant = HeartbeatData.decode(json, '$')
+  if (isMalformed(meant)) return meant.detail
+  for (const [key, value] of json.fields) {
     const hasEntries = Array.isArray(value) ? value.length > 0 : value instanceof JsonMap
     if (hasEntries && LISTS.nameOf(key) === undefined)
       return `expected consumerDataSet, but found ${key.slice(0, KEY_LENGTH_SHOWN)}`

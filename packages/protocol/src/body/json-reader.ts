@@ -12,6 +12,8 @@ export interface JsonLimits {
   readonly valuesMax?: number
   /** Whether a key that stands twice in an object is the error JSON_DUPLICATE_KEY. By default its last value counts. */
   readonly refusesDuplicates?: boolean
+  /** Whether codecs treat other spellings of a field name as unknown keys. By default they accept them. */
+  readonly hasExactKeys?: boolean
 }
 
 const VALUES_MAX = 50_000
@@ -44,6 +46,7 @@ export function parseFastjson(bytes: Uint8Array, limits: JsonLimits = {}): Decod
 
 /** After a problem, the methods return arbitrary values, and `finish` returns the problem. */
 export class JsonReader {
+  readonly hasExactKeys: boolean
   private readonly bytes: Buffer
   private readonly depthMax: number
   private readonly refusesDuplicates: boolean
@@ -59,6 +62,7 @@ export class JsonReader {
     this.depthMax = limits.depthMax ?? 64
     this.valuesLeft = limits.valuesMax ?? VALUES_MAX
     this.refusesDuplicates = limits.refusesDuplicates === true
+    this.hasExactKeys = limits.hasExactKeys === true
     if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) this.at = 3
   }
 
@@ -103,7 +107,7 @@ export class JsonReader {
       }
       return list
     }
-    const map = new JsonMap()
+    const map = new JsonMap(this.hasExactKeys)
     yield* this.members(function* (key, reader) {
       const member = yield* reader.tree()
       if (key instanceof JsonMap) map.addPair(key, member)
@@ -183,7 +187,7 @@ export class JsonReader {
 
   private map(): JsonMap | null {
     if (!this.enter()) return null
-    const map = new JsonMap()
+    const map = new JsonMap(this.hasExactKeys)
     if (this.space() === CLOSE) return this.leave(map)
     while (this.problem === null) {
       if (this.space() === OPEN) {

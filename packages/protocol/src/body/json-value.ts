@@ -20,7 +20,13 @@ export class JsonMap {
    * last value counts.
    */
   readonly fields: Map<string, JsonValue> = new Map()
+  /** See JsonLimits. */
+  readonly hasExactKeys: boolean
   private objectKeyed: JsonPair[] | null = null
+
+  constructor(hasExactKeys = false) {
+    this.hasExactKeys = hasExactKeys
+  }
 
   /** Members whose key is an object. */
   get pairs(): readonly JsonPair[] {

@@ -28,6 +28,12 @@ export function readUnusualHeader(frame: Frame): Malformed | null {
   if (parsed instanceof Malformed) return parsed
   if (!(parsed instanceof JsonMap)) return new Malformed('HEADER_JSON_INVALID', 'not an object')
   const header = NAMES.resolve(parsed.fields)
+  const problem = openWith(frame, header)
+  // Releases up to 0.8.0 ignored other spellings, whatever their values were.
+  return problem === null || header === parsed.fields ? problem : openWith(frame, parsed.fields)
+}
+
+function openWith(frame: Frame, header: ReadonlyMap<string, JsonValue>): Malformed | null {
   const code = intOf(header.get('code'))
   const flag = intOf(header.get('flag'))
   const opaque = intOf(header.get('opaque'))
