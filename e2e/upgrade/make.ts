@@ -6,7 +6,17 @@
 //
 // Run this once for each commit that docs/internals/architecture.md names for a new format, and add the names to
 // FIXTURES in stores.ts. Never replace a fixture, because users have such folders.
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts, mustRun, RunningProcess, temporaryFolder } from '../harness/processes.ts'
@@ -21,7 +31,16 @@ import {
   readOn,
   readTopic,
 } from './facts.ts'
-import { loseMajority, startGroup, stopGroup } from './raft-group.ts'
+import { keepOnlyStores, loseMajority, prepareGroup, startGroup, stopGroup } from './raft-group.ts'
+import {
+  reserveSitePorts,
+  SITES,
+  SITES_PORT,
+  startNode,
+  startSites,
+  statusOf,
+  untilCopied,
+} from './sites.ts'
 import {
   command,
   confText,
@@ -33,6 +52,7 @@ import {
   offlineCommand,
   START,
   serve,
+  settle,
 } from './stores.ts'
 import { changeUsers, SECURED } from './users.ts'
 
@@ -274,11 +294,7 @@ async function group(): Promise<void> {
   await running.waitUntilInSync()
   await loseMajority(running)
   await stopGroup(running)
-  // Only the stores are kept. The other files contain the paths and ports of this run.
-  rmSync(join(dir, running.namesrv.name), { recursive: true })
-  for (const node of running.nodes) {
-    for (const name of ['broker.conf', 'logs']) rmSync(join(node.dir, name), { recursive: true })
-  }
+  keepOnlyStores(running)
   await save('group', { messages: messages.toSorted(), unread: unread.toSorted() })
 }
 
@@ -354,7 +370,102 @@ async function conversion(): Promise<void> {
   await save('conversion', { messages: [], unread })
 }
 
+/** Writes a store with a torn write in damaged/, and an edited table that was set aside. */
+async function repaired(): Promise<void> {
+  const dir = join(work, 'repaired')
+  const shop = await startBroker('repaired')
+  const manifest = await fillOrders(shop)
+  const topics = join(dir, 'store/config/topics.json')
+  appendFileSync(topics, '\n\n')
+  await command(project, shop.nameservers, 'topic create other')
+  await until('the edited table is set aside', 60_000, () => existsSync(`${topics}.rejected`))
+  await shop.running.stop()
+
+  const { running } = await serve(project, START, dir)
+  running.kill()
+  await running.exited
+  const path = join(dir, 'store/commitlog', '0'.repeat(20))
+  const log = readFileSync(path)
+  log.write('a torn write', log.findLastIndex(Boolean) + 1)
+  writeFileSync(path, log)
+  await (await serve(project, START, dir)).running.stop()
+  await save('repaired', manifest)
+}
+
+/**
+ * Writes a Raft group before its first election. Each member has started once, alone, on a store that had only Apache's
+ * files. The last member was the master, and only it has consumer offsets.
+ */
+async function founding(): Promise<void> {
+  const members = await prepareGroup(project, join(work, 'founding'))
+  const master = members.nodes.at(-1)!
+  master.set({ enableDLegerCommitLog: false })
+  await master.start()
+  const manifest = await fillOrders(await openShop(members.namesrvAddr))
+  await master.stop()
+  master.set({ enableDLegerCommitLog: true })
+  const original = join(work, 'master')
+  renameSync(master.storeDir, original)
+  for (const node of members.nodes) {
+    const names = ['checkpoint', 'commitlog', 'consumequeue', 'config/topics.json']
+    if (node === master) names.push('config/consumerOffset.json', 'config/subscriptionGroup.json')
+    for (const name of names)
+      cpSync(join(original, name), join(node.storeDir, name), { recursive: true })
+    await node.start()
+    await node.stop()
+  }
+  await members.namesrv.stop()
+  keepOnlyStores(members)
+  await save('founding', manifest)
+}
+
+/** Writes a cluster with a `standby` site, and then the same cluster after a switch. */
+async function sites(): Promise<void> {
+  const dir = join(work, 'standby')
+  await reserveSitePorts()
+  const keep = Object.entries(KEEP).flatMap(([key, value]) => ['--set', `${key}=${value}`])
+  const flags = `--mode single --standby --base-port ${SITES_PORT}`.split(' ')
+  const running = await startSites(project, dir, ...flags, ...keep)
+  const manifest = await fillOrders(await openShop(SITES[0].nameservers))
+  await untilCopied(...SITES)
+  await until('the standby has the offsets', 60_000, () => {
+    const offsets = readFileSync(
+      join(dir, SITES[1].broker, 'store/config/consumerOffset.json'),
+      'utf8',
+    )
+    return /"orders@readers":\s*\{(?:\s*"?\d"?:\s*5,?){4}/.test(offsets)
+  })
+  await running.stop()
+  forget(dir, SITES_PORT)
+  await save('standby', manifest)
+  await switched(manifest)
+}
+
+/** Promotes the standby while the primary is down. The fenced primary saves one message, which is then dismissed. */
+async function switched(manifest: Manifest): Promise<void> {
+  const dir = join(work, 'switched')
+  const [first, second] = SITES
+  renameSync(join(work, 'standby'), dir)
+  settle(dir, SITES_PORT)
+  const running = await Promise.all(SITES.map((site) => startNode(project, dir, site, 'namesrv')))
+  const primary = await startNode(project, dir, first, 'broker')
+  await command(project, first.nameservers, 'send orders unreplicated')
+  await primary.stop()
+  running.push(await startNode(project, dir, second, 'broker'))
+  await statusOf(second)
+  await command(project, second.nameservers, 'standby switch --accept-loss --yes')
+  running.push(await startNode(project, dir, first, 'broker'))
+  await untilCopied(second, first)
+  await command(project, second.nameservers, 'standby resend --dismiss --yes')
+  for (const one of running.toReversed()) await one.stop()
+  forget(dir, SITES_PORT)
+  await save('switched', manifest)
+}
+
 for (const make of [
+  repaired,
+  founding,
+  sites,
   unmounted,
   rehearsal,
   conversion,

@@ -1,9 +1,11 @@
-// The Raft group of the fixture `group`, whose members are n0, n1 and n2 in one folder.
+// The Raft group of the fixtures `group` and `founding`, whose members are n0, n1 and n2 in one folder.
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { Cluster } from '../harness/cluster.ts'
 import { KEEP, programOf } from './stores.ts'
 
-/** Starts the group in `dir` with the brokers of the checkout at `project`, and waits until it has a leader. */
-export async function startGroup(project: string, dir: string): Promise<Cluster> {
+/** Starts only the NameServer. The brokers are those of the checkout at `project`. */
+export async function prepareGroup(project: string, dir: string): Promise<Cluster> {
   const group = await Cluster.prepare({
     dir,
     topology: 'raft',
@@ -11,6 +13,12 @@ export async function startGroup(project: string, dir: string): Promise<Cluster>
     usesProductDefaults: true,
   })
   for (const node of group.nodes) node.command = [programOf(project), 'broker']
+  return group
+}
+
+/** Starts the group in `dir`, and waits until it has a leader. */
+export async function startGroup(project: string, dir: string): Promise<Cluster> {
+  const group = await prepareGroup(project, dir)
   await group.startNodes()
   await group.leader()
   return group
@@ -33,4 +41,12 @@ export async function stopGroup(group: Cluster): Promise<void> {
   for (const node of group.nodes) if (node !== leader) await node.stop()
   await leader.stop()
   await group.namesrv.stop()
+}
+
+/** The other files contain the paths and ports of this run. */
+export function keepOnlyStores(group: Cluster): void {
+  rmSync(join(group.options.dir, group.namesrv.name), { recursive: true })
+  for (const node of group.nodes) {
+    for (const name of ['broker.conf', 'logs']) rmSync(join(node.dir, name), { recursive: true })
+  }
 }

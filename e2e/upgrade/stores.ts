@@ -51,6 +51,7 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   e4b3534: ['backup'],
   f225b92: ['operated', 'retries'],
   '46e33ef': ['unmounted'],
+  e187f9f: ['founding', 'repaired', 'standby', 'switched'],
 }
 
 /** Settings that keep all messages for a hundred years, because a fixture can be opened at any date. */

@@ -1,9 +1,9 @@
 // Opens the folders that earlier versions have written, and runs the programs that were written for them.
 
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, describe, test } from 'node:test'
+import { after, afterEach, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isFullRun } from '@apogee/base/testing'
 import { RocketMQ } from '@apogee/client'
@@ -22,6 +22,15 @@ import { until } from '../harness/until.ts'
 import { serveConverted } from './conversion.ts'
 import { type Library, popTopic, readOn, readTopic } from './facts.ts'
 import { startGroup, stopGroup } from './raft-group.ts'
+import {
+  reserveSitePorts,
+  SITES,
+  SITES_PORT,
+  startNode,
+  startSites,
+  statusOf,
+  untilCopied,
+} from './sites.ts'
 import {
   command,
   FIXTURES,
@@ -84,6 +93,12 @@ async function readUnread(nameservers: string, least: number): Promise<string[]>
   } finally {
     await admin.close()
   }
+}
+
+function contentsOf(dir: string, pattern: string): Map<string, Buffer> {
+  return new Map(
+    globSync(pattern, { cwd: dir }).map((name) => [name, readFileSync(join(dir, name))]),
+  )
 }
 
 /** Commits that have written a folder of this name. */
@@ -395,3 +410,81 @@ for (const commit of writersOf('conversion')) {
     })
   })
 }
+
+for (const commit of writersOf('repaired')) {
+  test(`a store that ${commit} has repaired keeps its messages and the files set aside`, {
+    timeout,
+  }, async (t) => {
+    t.after(endAllProcesses)
+    const [dir, manifest] = await unpackFixture(commit, 'repaired')
+    const pattern = 'store/{damaged/*,config/*.rejected}'
+    const saved = contentsOf(dir, pattern)
+    equal(saved.size, 2)
+    const { ports, running } = await serve(rootFolder, START, dir)
+    const nameservers = `127.0.0.1:${ports.namesrv}`
+    await assertHolds(nameservers, 'orders', manifest)
+    deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
+    equal((await running.stop()).code, 0)
+    deepEqual(contentsOf(dir, pattern), saved)
+  })
+}
+
+for (const commit of writersOf('founding')) {
+  test(`a Raft group that ${commit} began to found gets the former master's offsets [full]`, {
+    timeout,
+  }, async (t) => {
+    t.after(endAllProcesses)
+    const [dir, manifest] = await unpackFixture(commit, 'founding')
+    const group = await startGroup(rootFolder, dir)
+    await group.waitUntilInSync()
+    await assertHolds(group.namesrvAddr, 'orders', manifest)
+    deepEqual(await readUnread(group.namesrvAddr, manifest.unread!.length), manifest.unread)
+    await stopGroup(group)
+  })
+}
+
+describe('cluster directories with two sites', () => {
+  before(reserveSitePorts)
+  afterEach(endAllProcesses)
+
+  for (const [name, primary, standby] of [
+    ['standby', SITES[0], SITES[1]],
+    ['switched', SITES[1], SITES[0]],
+  ] as const) {
+    for (const commit of writersOf(name)) {
+      test(`${name} of ${commit} keeps its roles, messages and offsets, and can switch [full]`, {
+        timeout,
+      }, async () => {
+        const [dir, manifest] = await unpackFixture(commit, name)
+        settle(dir, SITES_PORT)
+        const saved = contentsOf(dir, '*/store/diverged/*')
+        equal(saved.size > 0, name === 'switched')
+        const namesrvs = await Promise.all(
+          SITES.map((site) => startNode(rootFolder, dir, site, 'namesrv')),
+        )
+        // Each broker runs alone, so that it cannot learn its role from the other.
+        for (const site of SITES) {
+          const broker = await startNode(rootFolder, dir, site, 'broker')
+          const { isMaster, role, switchedAtMs } = await statusOf(site)
+          deepEqual([role, isMaster], site === primary ? ['primary', true] : ['standby', false])
+          equal(switchedAtMs > 0, name === 'switched')
+          equal((await broker.stop()).code, 0)
+        }
+        await Promise.all(namesrvs.map((one) => one.stop()))
+
+        const running = await startSites(rootFolder, dir)
+        await assertHolds(primary.nameservers, 'orders', manifest)
+        await untilCopied(primary, standby)
+        equal((await statusOf(standby)).reseededAtMs, 0)
+        await using admin = await connectAdmin({ nameservers: standby.nameservers, logger: false })
+        for await (const page of admin.standby.unreplicated())
+          deepEqual(page, { records: [], problems: [] })
+        deepEqual((await admin.standby.switch()).problems, [])
+        await assertHolds(standby.nameservers, 'orders', manifest)
+        deepEqual(await readUnread(standby.nameservers, manifest.unread!.length), manifest.unread)
+        equal((await running.stop()).code, 0)
+        deepEqual(contentsOf(dir, '*/store/diverged/*'), saved)
+      })
+    }
+  }
+})
