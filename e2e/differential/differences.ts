@@ -25,18 +25,21 @@ export const DIFFERENCES: readonly Difference[] = [
         apache: 'crashes',
         '0.6.0': 'crashes',
         '0.7.0': 'crashes',
+        '0.8.0': 'crashes',
       },
       'python undecodable: healthy messages': {
         checkout: 'ok1, ok2, ok3, ok4, ok5',
         apache: 'absent',
         '0.6.0': 'absent',
         '0.7.0': 'absent',
+        '0.8.0': 'absent',
       },
       'python undecodable: reads zstd': {
         checkout: 'true',
         apache: 'absent',
         '0.6.0': 'absent',
         '0.7.0': 'absent',
+        '0.8.0': 'absent',
       },
       'go undecodable: reads zstd': {
         checkout: 'true',
@@ -56,6 +59,7 @@ export const DIFFERENCES: readonly Difference[] = [
         apache: 'empty at 0',
         '0.6.0': 'empty at 0',
         '0.7.0': 'empty at 0',
+        '0.8.0': 'empty at 0',
       },
     },
   },
@@ -231,6 +235,11 @@ export const DIFFERENCES: readonly Difference[] = [
         apache: 'broker-b',
       },
     },
+  },
+  {
+    title: "A Go application's own gzip",
+    reason: '0.8.0 converted such a body, so the application could not decompress it.',
+    observed: { 'go ownCompression: arrives unchanged': { checkout: 'true', '0.8.0': 'false' } },
   },
   {
     title: 'Sending a received message back',
