@@ -1,5 +1,3 @@
-import type { DelayLevels } from '@apogee/protocol'
-
 /** Limits of the proxy. The names in brackets are those of Apache's rmq-proxy.json. */
 export interface ProxyLimits {
   /** Calls that may wait for an answer, without the long polls of consumers. */
@@ -44,8 +42,6 @@ export interface ProxyLimits {
   messageGroupSizeMax: number
   /** Longest time for which a message may be delayed (maxDelayTimeMills). */
   delayMaxMs: number
-  /** The levels to which delays are rounded up; null for exact delays (useDelayLevel). */
-  delayLevels: DelayLevels | null
   /** Longest time that a producer may take before it is asked about a transaction (maxTransactionRecoverySecond). */
   transactionRecoveryMaxMs: number
   /** Shortest invisible time that a consumer may ask for (minInvisibleTimeMillsForRecv). */
@@ -95,7 +91,6 @@ export const proxyLimitDefaults: ProxyLimits = {
   userPropertiesMax: 128,
   messageGroupSizeMax: 64,
   delayMaxMs: 3 * 86_400_000,
-  delayLevels: null,
   transactionRecoveryMaxMs: 3_600_000,
   invisibleMinMs: 10_000,
   invisibleMaxMs: 43_200_000,

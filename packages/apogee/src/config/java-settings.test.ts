@@ -1,4 +1,4 @@
-import { deepEqual, equal } from 'node:assert/strict'
+import { deepEqual, equal, ok } from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -31,19 +31,35 @@ test('other Java properties replace only defaults', () => {
   const JAVA_OPT_EXT = [
     '-Drocketmq.namesrv.addr=ns:9876',
     '-Drocketmq.broker.rebalance.lockMaxLiveTime=90000',
-    '-Drocketmq.broker.diskSpaceWarningLevelRatio=0.98',
-    '-Drocketmq.broker.diskSpaceCleanForciblyRatio=0.8',
   ].join(' ')
   const { values } = brokerSettings(sources({ JAVA_OPT_EXT })).config
   deepEqual([values.namesrvAddr, values.rebalanceLockMaxLiveTime], ['ns:9876', 90_000])
-  deepEqual([values.diskSpaceWarningLevelRatio, values.diskSpaceCleanForciblyRatio], [90, 80])
   equal(proxySettings(sources({ JAVA_OPT_EXT, NAMESRV_ADDR: 'own:1' })).config.namesrvAddr, 'own:1')
+})
+
+test('a Java property that could do harm changes nothing, and its warning names the setting', () => {
+  for (const [property, setting] of [
+    ['diskSpaceWarningLevelRatio=0.5', 'diskSpaceWarningLevelRatio=50'],
+    ['diskSpaceCleanForciblyRatio=0.1', 'diskSpaceCleanForciblyRatio=30'],
+    ['rebalance.lockMaxLiveTime=10000', 'rebalanceLockMaxLiveTime=10000'],
+  ] as const) {
+    const { config, problems } = brokerSettings(
+      sources({ JAVA_OPT: `-Drocketmq.broker.${property}` }),
+    )
+    deepEqual(config.values, brokerSettings(sources({})).config.values)
+    ok(
+      problems.some(({ message, severity }) => severity === 'warning' && message.includes(setting)),
+    )
+    equal(isFatal(problems, true), false)
+  }
 })
 
 test('an unusable value that earlier releases ignored causes only a warning, even with --strict', () => {
   for (const environment of [
     { ROCKETMQ_ZONE_MODE: 'yes' },
-    { ROCKETMQ_LITE_SUBSCRIPTION_CHECK_TIMEOUT_MILLS: '0' },
+    { ROCKETMQ_LITE_SUBSCRIPTION_CHECK_TIMEOUT_MILLS: '10000' },
+    { ROCKETMQ_WAIT_TIME_MILLS_IN_LITE_PULL_QUEUE: '100' },
+    { ROCKETMQ_WAIT_TIME_MILLS_IN_TRANSACTION_QUEUE: '100' },
     { ROCKETMQ_OS_PAGE_CACHE_BUSY_TIME_OUT_MILLS: '500' },
     { ROCKETMQ_MAX_MSGS_NUM_BATCH: '100' },
     { ROCKETMQ_DISAPPEAR_TIME_AFTER_START: '5000' },

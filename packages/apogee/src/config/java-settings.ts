@@ -9,20 +9,31 @@ interface JavaSetting {
   /** The property wins over the file and the environment. Otherwise it replaces only the default. */
   readonly overrides?: true
   readonly convert?: (text: string) => string
+  /** Returns the harm that a value could do. It is then only reported, because earlier releases ignored it. */
+  readonly risk?: (text: string) => string | null
 }
+
+/** By default, a client trusts its queue lock for this long. */
+const CLIENT_LOCK_MS = 30_000
 
 const SETTINGS: Readonly<Record<string, JavaSetting>> = {
   'rocketmq.zone': { key: 'zone', overrides: true },
   'rocketmq.zone.mode': { key: 'zoneMode', overrides: true },
   'rocketmq.namesrv.addr': { key: 'namesrvAddr' },
-  'rocketmq.broker.rebalance.lockMaxLiveTime': { key: 'rebalanceLockMaxLiveTime' },
+  'rocketmq.broker.rebalance.lockMaxLiveTime': {
+    key: 'rebalanceLockMaxLiveTime',
+    risk: (text) =>
+      Number(text) < CLIENT_LOCK_MS ? 'give an ordered queue to two consumers' : null,
+  },
   'rocketmq.broker.diskSpaceWarningLevelRatio': {
     key: 'diskSpaceWarningLevelRatio',
     convert: percentWithin(35, 90),
+    risk: () => 'make the broker reject sends',
   },
   'rocketmq.broker.diskSpaceCleanForciblyRatio': {
     key: 'diskSpaceCleanForciblyRatio',
     convert: percentWithin(30, 85),
+    risk: () => 'delete unexpired messages',
   },
 }
 const FRAME_SIZE = 'com.rocketmq.remoting.frameMaxLength'
@@ -46,8 +57,12 @@ export function javaSettings(environment: NodeJS.ProcessEnv, table: ConfigTable)
     if (setting === undefined || text === '' || table.get(setting.key) === undefined) continue
     const flag = { key: setting.key, value: setting.convert?.(text) ?? text, flag: variable }
     const { problem } = table.check(flag.key, flag.value)
+    const risk = setting.risk?.(text) ?? null
     if (problem !== null) found.problems.push({ ...problem, key: name, value: text, ...warning })
-    else found[setting.overrides ? 'overrides' : 'defaults'].push(flag)
+    else if (risk !== null) {
+      const message = `This Java property is ignored, because it could ${risk}. To apply it, replace it with the setting ${flag.key}=${flag.value}.`
+      found.problems.push({ code: 'CONFIG_KEY_LATER', key: name, value: text, message, ...warning })
+    } else found[setting.overrides ? 'overrides' : 'defaults'].push(flag)
   }
   return found
 }

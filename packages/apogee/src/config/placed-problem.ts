@@ -55,7 +55,7 @@ const NEVER_FATAL = ['CONFIG_SECRET_EXPOSED', 'CONFIG_VALUE_MISREAD']
 /** Version 0.8.0 ignored these settings, variables and Java options even with `--strict`, which the Helm chart uses. */
 const FORMERLY_SILENT = [
   /^(?:disappearTimeAfterStart|liteSubscriptionCheckTimeoutMills|maxMsgsNumBatch|minLiteTTl)$/,
-  /^osPageCacheBusyTimeOutMills$/,
+  /^(?:osPageCacheBusyTimeOutMills|waitTimeMillsIn(?:LitePull|Transaction)Queue)$/,
   /^rocketmq\.(?:broker\..*|namesrv\.addr|zone\.mode)$/,
   /^(?:com\.rocketmq\.remoting\.frameMaxLength|Java options|zone|zoneMode)$/,
 ]

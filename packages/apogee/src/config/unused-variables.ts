@@ -30,7 +30,7 @@ export async function logUnusedVariables(
   if (variables.length > 0) {
     log.info(
       { event: 'java_options_skipped', variables },
-      'Apogee has no JVM and ignores Java options, except RocketMQ properties for TLS, ACL files, NameServers, zones, locks and disk limits; it sizes its memory from the process limit',
+      'Apogee has no JVM and ignores Java options, except RocketMQ properties for TLS, ACL files, NameServers, zones and locks; it sizes its memory from the process limit',
     )
   }
   let unknown = Object.keys(environment).filter((name) => isKeyVariable(name, environment))

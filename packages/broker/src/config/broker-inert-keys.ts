@@ -78,11 +78,9 @@ export const brokerInertKeys: readonly ConfigKey[] = [
       ['filterDataCleanTimeSpan', 'long', 86400000],
     ],
   ),
-  ...inertKeys(
-    'ignored',
-    'Lite pulls use the same limit as other pulls: waitTimeMillsInPullQueue.',
-    [['waitTimeMillsInLitePullQueue', 'long', 5000]],
-  ),
+  ...inertKeys('later', 'Lite pulls use the same limit as other pulls: waitTimeMillsInPullQueue.', [
+    ['waitTimeMillsInLitePullQueue', 'long', 5000],
+  ]),
   ...inertKeys(
     'ignored',
     'Each connection tracks its groups, so a disconnect is always handled immediately.',
@@ -173,7 +171,7 @@ export const brokerInertKeys: readonly ConfigKey[] = [
     [['retrieveMessageFromPopRetryTopicV1', 'bool', true]],
   ),
   ...inertKeys(
-    'ignored',
+    'later',
     'Commits and rollbacks use the same limit as acknowledgments: waitTimeMillsInAckQueue.',
     [['waitTimeMillsInTransactionQueue', 'long', 3000]],
   ),

@@ -6,7 +6,7 @@ export const clientKeys = {
     min: 1000,
     unit: 'ms',
     own: true,
-    why: "Apache's broker reads only -Drocketmq.broker.rebalance.lockMaxLiveTime, which also sets this.",
+    why: "Apache's broker reads only -Drocketmq.broker.rebalance.lockMaxLiveTime, which also sets this if it is at least 30000.",
     help: "Time after which an ordered consumer's queue lock expires unless it is renewed. It must exceed the time for which clients trust a lock, 30 s by default.",
   },
   channelExpiredTimeout: {

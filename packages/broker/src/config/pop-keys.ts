@@ -66,7 +66,7 @@ export const popKeys = {
   liteSubscriptionCheckTimeoutMills: {
     type: 'long',
     default: 180_000,
-    min: 1000,
+    min: 60_000,
     unit: 'ms',
     lenient: true,
     help: 'Time after which the lite subscriptions of a silent client can expire. The SDKs repeat them every 30 s.',

@@ -31,16 +31,6 @@ export class DelayLevels {
     return this.delaysMs[level - 1] ?? UNKNOWN_LEVEL_DELAY_MS
   }
 
-  /** Returns the shortest level whose delay is at least `delayMs`, or 0 if there is none. */
-  levelCovering(delayMs: number): number {
-    let best = 0
-    for (let level = 1; level <= this.maxLevel; level++) {
-      const ms = this.delayMs(level)
-      if (ms >= delayMs && (best === 0 || ms < this.delayMs(best))) best = level
-    }
-    return best
-  }
-
   /** Returns the queue of the schedule topic that holds the messages of a level. */
   queueIdOf(level: number): number {
     return level - 1

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClientType, decodeTelemetryCommand } from '../testing/client-proto.ts'
 import { ProxyWorld, textsOf } from '../testing/proxy-world.ts'
@@ -62,21 +62,4 @@ test('without renewals, an invalid invisible time of a push consumer is still ig
   await world.send('orders')
   const push = { autoRenew: true, invisibleDuration: 86_400_000 }
   equal((await world.receive('orders', 'g', push)).messages.length, 1)
-})
-
-test('useDelayLevel rounds a delay up to a level, and never shortens it', async () => {
-  const world = await start({ useDelayLevel: true, messageDelayLevel: '1s 5s 10s' })
-  await world.createTopic('later', 'DELAY')
-  const { clock } = world.world
-  for (const [delayMs, expectedMs] of [
-    [2000, 5000],
-    [14_000, 14_000],
-  ] as const) {
-    const sentMs = clock.wallMs()
-    await world.send('later', { deliveryTimestamp: sentMs + delayMs })
-    const { messages } = await world.receive('later', 'g', { longPollingTimeout: 20_000 })
-    const lateMs = clock.wallMs() - sentMs - expectedMs
-    ok(messages.length === 1 && lateMs >= 0 && lateMs < 2000, `${lateMs} ms late`)
-    await world.ack('later', 'g', ...messages)
-  }
 })

@@ -1,6 +1,4 @@
 import { type AccessValues, accessKeys, providerKeys } from '@apogee/access'
-import { isMalformed } from '@apogee/base'
-import { parseDelayLevels } from '@apogee/protocol'
 import {
   ConfigTable,
   type ConfigValuesOf,
@@ -37,7 +35,6 @@ export const proxyConfigTable: ConfigTable = new ConfigTable([
 
 /** Returns the limits of the proxy that a configuration sets. */
 export function proxyLimitsOf(config: ProxyConfig): Partial<ProxyLimits> {
-  const levels = parseDelayLevels(config.messageDelayLevel)
   return {
     clientIdleMs: config.grpcClientExpiredMillis,
     topicsMax: config.topicRouteServiceCacheMaxNum,
@@ -47,7 +44,6 @@ export function proxyLimitsOf(config: ProxyConfig): Partial<ProxyLimits> {
     userPropertiesMax: positive(config.userPropertyMaxNum),
     messageGroupSizeMax: positive(config.maxMessageGroupSize),
     delayMaxMs: config.maxDelayTimeMills,
-    delayLevels: config.useDelayLevel && !isMalformed(levels) ? levels : null,
     transactionRecoveryMaxMs: config.maxTransactionRecoverySecond * 1000,
     invisibleMinMs: config.minInvisibleTimeMillsForRecv,
     invisibleMaxMs: config.maxInvisibleTimeMills,

@@ -147,6 +147,14 @@ export const proxyInertKeys: readonly ConfigKey[] = [
     ['detectInterval', 'int', 2000],
     ['enableBatchAck', 'bool', false],
   ]),
+  ...inertKeys(
+    'later',
+    'Delays are never rounded to a level, so they are exact and their messages can be recalled.',
+    [
+      ['useDelayLevel', 'bool', false],
+      ['messageDelayLevel', 'string', '1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h'],
+    ],
+  ),
   ...inertKeys('later', 'This setting affects clients, but its value is fixed in the proxy.', [
     ['enableMessageBodyEmptyCheck', 'bool', true],
     ['maxLiteTopicSize', 'int', 64],

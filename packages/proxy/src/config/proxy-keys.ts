@@ -206,19 +206,6 @@ export const limitKeys = {
     lenient: true,
     help: "Rejects a gRPC message whose type differs from its topic's message.type. If false, a topic accepts every type.",
   },
-  useDelayLevel: {
-    type: 'bool',
-    default: false,
-    lenient: true,
-    help: "Rounds the delay of a gRPC message up to the next level of messageDelayLevel. Such a message cannot be recalled. A delay above all levels remains exact; Apache's proxy shortens it.",
-  },
-  messageDelayLevel: {
-    type: 'string',
-    default: '1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h',
-    form: 'delays',
-    lenient: true,
-    help: "The levels for useDelayLevel. They must be the same as the brokers'.",
-  },
   grpcMaxConcurrentCallsPerConnection: {
     type: 'int',
     default: 2048,

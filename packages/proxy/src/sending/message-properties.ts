@@ -31,9 +31,7 @@ export function propertiesText(
       const text = `the delivery time is more than ${limits.delayMaxMs} ms in the future`
       throw new CallError(Code.ILLEGAL_DELIVERY_TIME, text)
     }
-    const level = limits.delayLevels?.levelCovering(deliverMs - wallMs) ?? 0
-    if (level > 0) text += property(MessageConst.DELAY_TIME_LEVEL, String(level))
-    else text += property(MessageConst.TIMER_DELIVER_MS, String(deliverMs))
+    text += property(MessageConst.TIMER_DELIVER_MS, String(deliverMs))
   }
   if (messageGroup !== undefined && messageGroup !== '') {
     checkText(Code.ILLEGAL_MESSAGE_GROUP, 'message group', messageGroup)

@@ -77,3 +77,20 @@ test('enableMultiDispatch is a problem only on an Apogee broker', () => {
   deepEqual(checkUnsupportedSettings(broker), [])
   equal(checkUnsupportedSettings(broker, new Map())[0]?.status, 'problem')
 })
+
+test('an ignored queue time limit is a warning that names the limit in effect', () => {
+  const broker = { address: 'a:1', brokerId: 0, brokerName: 'a', clusterName: 'c' }
+  const findings = (...keys: string[]): string => {
+    const { config } = BrokerConfig.from(new Map(keys.map((key) => [key, '9000'])))
+    const checks = checkUnsupportedSettings({ ...broker, config: config.dump() }, new Map())
+    return checks.map(({ message, status }) => `${status}: ${message}`).join()
+  }
+  for (const [ignored, applied] of [
+    ['waitTimeMillsInLitePullQueue', 'waitTimeMillsInPullQueue'],
+    ['waitTimeMillsInTransactionQueue', 'waitTimeMillsInAckQueue'],
+  ] as const) {
+    match(findings(ignored), new RegExp(`^warning: ${ignored}=9000 .* ${applied}=`))
+    equal(findings(applied), '')
+    equal(findings(ignored, applied), '')
+  }
+})

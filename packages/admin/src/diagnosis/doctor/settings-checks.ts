@@ -57,10 +57,20 @@ const UNSUPPORTED: readonly (readonly [string, (text: string) => boolean, string
   ],
   ['metricCollectorMode', (text) => /^(?:on|proxy)$/i.test(text), 'gRPC SDKs export no metrics'],
   ['sendLatencyEnable', isTrue, 'the proxy does not avoid slow brokers'],
+  ['useDelayLevel', isTrue, 'delays are exact instead of being rounded to a level'],
   // NameServer
   ['clusterTest', isTrue, 'unknown topics are not looked up in another environment'],
   // Java property
   ['com.rocketmq.remoting.frameMaxLength', isPositive, 'frames are limited to 16 MiB'],
+]
+
+/** An ignored setting or Java property, the setting that applies instead, and the value reported if it is unset. */
+const REPLACED: readonly (readonly [key: string, replacement: string, unset?: string])[] = [
+  ['rocketmq.broker.diskSpaceCleanForciblyRatio', 'diskSpaceCleanForciblyRatio'],
+  ['rocketmq.broker.diskSpaceWarningLevelRatio', 'diskSpaceWarningLevelRatio'],
+  ['rocketmq.broker.rebalance.lockMaxLiveTime', 'rebalanceLockMaxLiveTime'],
+  ['waitTimeMillsInLitePullQueue', 'waitTimeMillsInPullQueue', '5000'],
+  ['waitTimeMillsInTransactionQueue', 'waitTimeMillsInAckQueue', '3000'],
 ]
 
 /** Checks an Apogee broker with its `runtime`, or an Apache broker that Apogee is to replace. */
@@ -69,7 +79,22 @@ export function checkUnsupportedSettings(broker: ConfiguredBroker, runtime?: Run
   const settings = new Map([...broker.config, ...ofProcess])
   // Apache's broker also needs this for lite topics, so `migrate check` looks for its light queues instead.
   if (runtime === undefined) settings.delete('enableMultiDispatch')
-  return checkServerSettings(brokerTarget(broker), settings)
+  const target = brokerTarget(broker)
+  // For Apache's broker, `migrate check` reports these among the warnings of a start.
+  const replaced = runtime === undefined ? [] : checkReplacedSettings(target, settings)
+  return [...checkServerSettings(target, settings), ...replaced]
+}
+
+function checkReplacedSettings(target: string, settings: ReadonlyMap<string, string>): Check[] {
+  return REPLACED.flatMap(([key, replacement, unset]) => {
+    const value = settings.get(key)
+    const applied = settings.get(replacement)
+    if (value === undefined || applied === undefined || value === unset || value === applied)
+      return []
+    const text = `${key}=${value} has no effect in Apogee: ${replacement}=${applied} applies instead`
+    const hint = `remove it, set ${replacement} if you need another value, and restart the broker`
+    return warning('settings', target, text, hint)
+  })
 }
 
 /** Checks Apogee's NameServers and their standalone proxies. Other checks report a server that fails or denies access. */

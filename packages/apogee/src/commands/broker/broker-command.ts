@@ -75,7 +75,8 @@ export async function runBroker(
   const sources = await sourcesOf(options, proxy?.access)
   const settings = brokerSettings(sources)
   const problems = [...(proxy?.problems ?? []), ...settings.problems]
-  if (proxy !== undefined) settings.config.unsupported = unsupportedSettings(proxy.problems)
+  const ofProxy = unsupportedSettings(proxy?.problems ?? [])
+  settings.config.unsupported = new Map([...settings.config.unsupported, ...ofProxy])
   const format = printFormat(options)
   if (format !== null) {
     const { printConfig } = await import('../../process/print-config.ts')

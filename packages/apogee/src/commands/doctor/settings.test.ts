@@ -9,6 +9,7 @@ import { runCli } from '../../testing/run-cli.ts'
 import type { DoctorJson } from './doctor.ts'
 
 const FRAME_SIZE = 'com.rocketmq.remoting.frameMaxLength'
+const DISK_RATIO = 'rocketmq.broker.diskSpaceCleanForciblyRatio'
 const UNSUPPORTED = {
   enableMessageBodyEmptyCheck: false,
   maxLiteRenewNumPerChannel: 10,
@@ -16,22 +17,24 @@ const UNSUPPORTED = {
   maxSyncLiteSubscriptionRate: 10,
   metricCollectorMode: 'on',
   sendLatencyEnable: true,
+  useDelayLevel: true,
 }
 
-/** Returns the settings that a command reports as problems, by target. */
+/** Returns the settings that a command reports, by target. All but the disk ratio must be problems. */
 async function reported(...words: string[]): Promise<Record<string, string[]>> {
   const { code, out } = await runCli([...words, '-o', 'json', '--timeout', '30s'])
   equal(code, 1)
   const found: Record<string, string[]> = {}
   for (const { id, message, status, target } of (JSON.parse(out) as DoctorJson).checks) {
-    if (id !== 'settings' || status !== 'problem') continue
+    if (id !== 'settings' || status !== (message.startsWith(DISK_RATIO) ? 'warning' : 'problem'))
+      continue
     found[target] = [...(found[target] ?? []), message.split('=')[0]!]
   }
   return found
 }
 
 test('the settings of every kind of server take effect, or doctor and migrate check report them', async (t) => {
-  const environment = { JAVA_OPT: `-D${FRAME_SIZE}=33554432` }
+  const environment = { JAVA_OPT: `-D${FRAME_SIZE}=33554432 -D${DISK_RATIO}=0.3` }
   const serve = async (...words: string[]) =>
     (await ApogeeProcess.serve(t, [...words, '--port', '0'], { environment })).ports
   const set = (...settings: string[]): string[] => settings.flatMap((one) => ['--set', one])
@@ -73,8 +76,8 @@ test('the settings of every kind of server take effect, or doctor and migrate ch
   const expected = {
     [address]: ['clusterTest', FRAME_SIZE],
     [`proxy 127.0.0.1:${standalone.grpc}`]: [...ofProxy, FRAME_SIZE],
-    [`a/0 127.0.0.1:${local.broker}`]: [...ofProxy, FRAME_SIZE],
-    [`b/0 127.0.0.1:${plain.broker}`]: [FRAME_SIZE],
+    [`a/0 127.0.0.1:${local.broker}`]: [...ofProxy, FRAME_SIZE, DISK_RATIO],
+    [`b/0 127.0.0.1:${plain.broker}`]: [FRAME_SIZE, DISK_RATIO],
   }
   deepEqual(await reported('doctor', '-n', address), expected)
   deepEqual(await reported('migrate', 'check', '-n', address, '--proxy-config', file), {
