@@ -24,6 +24,7 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   dedup: [11],
   combinations: [849511279],
   'combinations:pairs': [],
+  'combinations:retries': [],
   aged: [32, 171],
   damage: [30, 59, 69, 113, 849511293, 852243141, 857371813],
   'damage:operator': [10, 12, 16, 31, 53, 62],

@@ -134,6 +134,7 @@ export const SIMULATOR_NAMES = [
   'dedup',
   'combinations',
   'combinations:pairs',
+  'combinations:retries',
   'aged',
   'damage',
   'damage:operator',
@@ -168,6 +169,11 @@ const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
   ),
   combinations: combinations(3),
   'combinations:pairs': combinations(2),
+  'combinations:retries': planned(
+    'cases',
+    async (seed: number) => (await import('./combinations/plan.ts')).drawRetryPlan(seed),
+    () => import('./combinations/run.ts'),
+  ),
   aged,
   damage: planned(
     'faults',

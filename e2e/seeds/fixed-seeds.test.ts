@@ -92,6 +92,7 @@ const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
         ok(total[`crossed ${name}`]! > 0, name)
     },
   },
+  'combinations:retries': { count: runCount({ quick: 0, long: 3 }), check: eachDelivers },
   // The triples include the pairs.
   [IS_LONG ? 'combinations' : 'combinations:pairs']: {
     count: seedsPerArray(IS_LONG ? 3 : 2),

@@ -4,6 +4,7 @@ import type { GrpcProxy } from '@apogee/proxy/testing'
 import type { Cluster } from '../cluster.ts'
 import type { Decision, Delay } from './dimensions.ts'
 import type { Group } from './model.ts'
+import type { Plan } from './plan.ts'
 
 /** How long a received message stays invisible. A run waits longer than this for a redelivery. */
 export const INVISIBLE_MS = 15_000
@@ -54,6 +55,7 @@ export interface Consumer {
 
 /** The clients' view of the scene. */
 export interface Servers {
+  readonly plan: Plan
   readonly cluster: Cluster
   readonly proxy: GrpcProxy
   readonly nowMs: number

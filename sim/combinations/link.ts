@@ -16,6 +16,11 @@ const PAUSE_MS = 500
 const WAIT_MAX_MS = 60_000
 const ONEWAY_LATE_MAX_MS = 40
 const { SERVICE_NOT_AVAILABLE, SYSTEM_BUSY, SYSTEM_ERROR } = ResponseCode
+/** An overloaded broker may also respond with these codes, after which the application repeats its request. */
+const UNCONFIRMED: readonly number[] = [
+  ResponseCode.FLUSH_DISK_TIMEOUT,
+  ResponseCode.FLUSH_SLAVE_TIMEOUT,
+]
 
 /** Returns a request with these header fields. */
 export function requestOf(code: number, header: object): ClientRequest {
@@ -90,7 +95,9 @@ export class Link {
           const response = await remoting.invoke(address, request, 2 * POLL_MS)
           const { code } = response
           const isDown = code === SYSTEM_ERROR && scene.isInterrupted
-          if (code !== SERVICE_NOT_AVAILABLE && code !== SYSTEM_BUSY && !isDown) return response
+          const isSlow = scene.plan.overload !== undefined && UNCONFIRMED.includes(code)
+          if (code !== SERVICE_NOT_AVAILABLE && code !== SYSTEM_BUSY && !isDown && !isSlow)
+            return response
           problem = `${code} ${response.remark}`
         } catch (error) {
           problem = (error as Error).message

@@ -24,6 +24,7 @@ async function runTrials(scene: Scene, trials: readonly Trial[]): Promise<void> 
   const old = trials.filter(({ rows }) => rows.start.isQueueOld === true)
   await scene.ageQueues(old.map(({ topics }) => topics[0]!))
   await each((trial) => trial.prepare())
+  scene.overload()
   const interruptMs = scene.nowMs + Math.max(...LEADS_MS)
   const recovered = scene.interrupt(interruptMs)
   await Promise.all([recovered, each((trial) => trial.run(interruptMs, recovered))])

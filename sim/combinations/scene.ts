@@ -32,6 +32,8 @@ export const CHECK_BACK_MS = 7000
 export const SCRATCH_TOPIC = 'unused'
 
 const NAME_SERVER = `${nameServerHost(1)}:${NAMESRV_PORT}`
+/** Outlasts the interruption, but not the patience of the clients. */
+const OVERLOAD_MS = 30_000
 const WAIT_MAX_MS = 60_000
 /** Time in which the NameServers, the proxy and the clients learn of a new topic or master. */
 const SPREAD_MS = 1000
@@ -148,6 +150,19 @@ export class Scene implements Servers {
     await Promise.all(deleting)
   }
 
+  /** Slows the brokers for OVERLOAD_MS, if the plan says so. */
+  overload(): void {
+    if (this.plan.overload === undefined) return
+    const { bytesPerSecond, stallMs } = this.plan.overload
+    const { clock, network } = this.cluster.world
+    const endMs = this.nowMs + OVERLOAD_MS
+    for (const { address, host } of this.cluster.brokers) {
+      host.disk.faults.failWhen(() => this.nowMs < endMs, { stallMs })
+      network.limit(address, { bytesPerSecond })
+      clock.after(OVERLOAD_MS, () => network.limit(address, null))
+    }
+  }
+
   /** Stops or kills the master at this time, if the plan says so. Resolves when all brokers are running again. */
   async interrupt(atMs: number): Promise<void> {
     if (this.event === undefined) return
@@ -156,6 +171,7 @@ export class Scene implements Servers {
     this.isInterrupted = true
     await this.sleep(50)
     const { cluster } = this
+    if (cluster.masters.length === 0) await this.serving()
     const master = cluster.masters[0]!
     const { broker } = master
     cluster.trace.add('scene', `${this.event} of ${master.name}`)

@@ -23,6 +23,8 @@ const FALLBACK_TTL_MS = RETRY_MS - 1000
 export const LEADS_MS = [200, 3000, 8000, 13_000] as const
 /** The time within which a wrong redelivery would arrive. */
 const QUIET_MS: number = INVISIBLE_MS + RETRY_MS + 1000
+/** Compression and the other entries of a batch add less than this to a body. */
+const BODY_OVERHEAD_MAX = 2048
 const WAIT_MAX_MS = 120_000
 /** Less than the delay of a scheduled message, so that a delay that applies wrongly is noticed. */
 const SLACK_MS = 2000
@@ -141,9 +143,11 @@ export class Trial implements Owner {
   private get history(): model.History {
     const { deliveries, readyMs, sends, shortTtlMs, topics } = this
     const { event } = this.rows.interruption
-    const allowsDuplicates = event === 'failover' || (event === 'restart' && this.isInDoubt)
+    const isOverloaded = this.scene.plan.overload !== undefined
+    const allowsDuplicates =
+      isOverloaded || event === 'failover' || (event === 'restart' && this.isInDoubt)
     const { client, producer } = this.names
-    const slackMs = SLACK_MS + (allowsDuplicates ? LOST_RESPONSE_MS : 0)
+    const slackMs = isOverloaded ? Infinity : SLACK_MS + (allowsDuplicates ? LOST_RESPONSE_MS : 0)
     const waitsForProxy = event !== undefined && (producer === 'grpc' || client === 'grpc')
     const checkBackMs = CHECK_BACK_MS + (waitsForProxy ? PROXY_HEARTBEAT_MS : 0)
     const limits = { allowsDuplicates, slackMs, checkBackMs, backoffMs: ORDERED_RETRY_MS }
@@ -158,10 +162,13 @@ export class Trial implements Owner {
       return size.padded === undefined ? all : all.with(-1, pad(all.at(-1)!, size.padded, bytes))
     }
     if (size.padded === undefined) return make(this.topics[0]!, 0)
+    const { messageMax, overload } = this.scene.plan
+    // The search would take most of such a run.
+    if (overload !== undefined) return make(this.topics[0]!, messageMax - BODY_OVERHEAD_MAX)
     const settings = { group: this.nameOf('s', 0), topic: SCRATCH_TOPIC }
     const prober = this.newProducer(this.names.producer, { ...settings, checkBack: 'rollback' })
     const probe = { ...kind, transaction: kind.transaction?.map(() => 'rollback' as const) }
-    const max = size.padded === 'body' ? this.scene.plan.messageMax : PROPERTIES_MAX
+    const max = size.padded === 'body' ? messageMax : PROPERTIES_MAX
     const largest = await largestAccepted(max, async (bytes) => {
       return (
         (await sendAs(prober, make(SCRATCH_TOPIC, bytes).slice(kind.isBatch ? 0 : -1), probe)) ===
