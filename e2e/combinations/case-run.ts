@@ -30,6 +30,11 @@ import { Turns } from './turns.ts'
 
 /** Exceeds a route refresh (30 s) plus the invisible time of a POP delivery that an interruption has lost (60 s). */
 const WAIT_MS = 150_000
+/**
+ * Java closes its connection when a request times out, which on a busy machine loses further POP deliveries. Each costs
+ * 60 s, and raises the client's delay for the next failure (10, 30, 60, 120 s). This allows for three.
+ */
+const JAVA_POP_WAIT_MS = WAIT_MS + 2 * 60_000 + 120_000
 /** A retry that the client sends itself ages anew, and must not expire before a busy machine has delivered it. */
 const FALLBACK_TTL_MS = 15_000
 const MARKER_INTERVAL_MS = 3000
@@ -162,7 +167,8 @@ export class CaseRun {
   positions(): Promise<string[]> {
     const lines = this.topics.flatMap((own, stage) => {
       const group = this.groupName(stage)
-      return [own, `%RETRY%${group}`, `%DLQ%${group}`].map(async (topic) => {
+      const topics = [own, `%RETRY%${group}`, `%RETRY%${group}+${own}`, `%DLQ%${group}`]
+      return topics.map(async (topic) => {
         const positions = await this.setting.servers.positions(group, topic).catch(String)
         return `  ${group} in ${topic}: ${positions}`
       })
@@ -314,7 +320,8 @@ export class CaseRun {
       if (this.recording.errors.length > 0) throw new Error(`a handler failed before ${what}`)
       return condition()
     }
-    await until(what, WAIT_MS, isDone, { pollMs: 200, failFast: true })
+    const waitMs = this.names.consumer === 'pop' ? JAVA_POP_WAIT_MS : WAIT_MS
+    await until(what, waitMs, isDone, { pollMs: 200, failFast: true })
   }
 }
 
