@@ -11,7 +11,7 @@ export function addContextCommand(program: Command, session: Session): void {
     .description('named connections: NameServers, credentials, TLS')
     .addHelpText(
       'after',
-      `${examples('apogee context add prod -n ns1:9876;ns2:9876', 'apogee context use prod', 'apogee topic list --context staging')}
+      `${examples("apogee context add prod -n 'ns1:9876;ns2:9876'", 'apogee context use prod', 'apogee topic list --context staging')}
 NameServer addresses, in order of precedence: -n, --context, NAMESRV_ADDR,
 APOGEE_CONTEXT, the current context, 127.0.0.1:9876.
 `,

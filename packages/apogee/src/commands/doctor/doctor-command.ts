@@ -26,7 +26,7 @@ control and TLS. Changes nothing.`,
     .option('--verbose', 'list every check, including all that passed')
     .addHelpText(
       'after',
-      `${examples('apogee doctor', 'apogee doctor -n ns1:9876;ns2:9876 -o json')}
+      `${examples('apogee doctor', "apogee doctor -n 'ns1:9876;ns2:9876' -o json")}
 Exit code 0: no problems (there may be warnings); 1: problems were found.
 `,
     )
