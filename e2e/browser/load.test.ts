@@ -41,6 +41,8 @@ test('the console names saturated disks and links, their readers, and cuts, in b
     'If the leader fails, the group cannot elect another one.',
     'A sync takes 84 ms (without background reads: 1.2 ms).',
     'Sends are not affected.',
+    /^delays sends$/,
+    /^saturated$/,
     'Consumers · 90 MiB/s',
     `${GROUP} · 88 MiB/s`,
     'Sends do not wait for this replica.',

@@ -3,6 +3,8 @@ export const chineseHealth = {
   'Disk load': '磁盘负载',
   'Link load': '链路负载',
   'Disk reads': '磁盘读取',
+  saturated: '已饱和',
+  'delays sends': '拖慢发送',
   Queries: '查询',
   'Internal work': '内部任务',
   Backups: '备份',

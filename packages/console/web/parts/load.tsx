@@ -4,6 +4,7 @@ import type { Row } from '../lib/api.ts'
 import { formatBytes, formatNumber } from '../lib/format.ts'
 import { type Text, t } from '../lib/i18n.ts'
 import { href } from '../lib/route.ts'
+import { Badge } from './frame.tsx'
 import { Notice } from './notices.tsx'
 
 type Replica = Row<'cluster.replicas'>
@@ -26,7 +27,15 @@ const formatMs = (ms: number): string => t('{n} ms', { n: formatNumber(ms) })
 export function loadFacts({ load }: Replica) {
   if (load === undefined) return []
   const total = load.disk.purposes.reduce((sum, { bytesPerSecond }) => sum + bytesPerSecond, 0)
-  return [[t('Disk reads'), formatRate(total)]] as const
+  const { isSaturated, slowsSends } = load.disk
+  const reads = (
+    <span class="words">
+      {formatRate(total)}
+      {slowsSends && <Badge tone="warning">{t('delays sends')}</Badge>}
+      {isSaturated && !slowsSends && <Badge tone="info">{t('saturated')}</Badge>}
+    </span>
+  )
+  return [[t('Disk reads'), reads]] as const
 }
 
 export function LoadNotices({ replica: { load, name } }: { replica: Replica }) {
