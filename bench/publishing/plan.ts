@@ -19,7 +19,6 @@ const PLAN: Readonly<Record<string, string>> = {
   timers: JAVA,
   // Together, the rounds on many queues include one checkpoint.
   queues: `${JAVA} --seconds 12`,
-  'catch-up': `${JAVA} --sizes 2`,
   // It needs root. A longer round would outlast the backup and the catch-up.
   contention: '--rounds 3 --seconds 5',
   production: '--ceilings --warmup 30',
@@ -37,11 +36,8 @@ const PLAN: Readonly<Record<string, string>> = {
   'raft-outage': '--rounds 10',
   start: '',
   memory: '--minutes 0.25',
-  witness: '--shapes 1x64',
   // It needs root.
   standby: '--link 300 --rounds 4 --seconds 2.5 --warmup 10',
-  dedup: '',
-  convert: '--sizes 1 --rounds 3',
 }
 
 export const PUBLISHED: readonly string[] = Object.keys(PLAN)

@@ -72,16 +72,6 @@ A RocketMQ consumer pulls each queue separately, so on many queues it needs abou
       ...LOSSES,
     ],
   },
-  {
-    heading: 'Sending while a backlog is read',
-    text: `A Java application sends and consumes at a fixed rate, while another group reads a backlog from disk at full speed.
-The reader also competes with the broker for the machine's cores.`,
-    workloads: [
-      ['Without the reader', 'catch-up', 'alone'],
-      ['With the reader', 'catch-up', 'with reader'],
-    ],
-    columns: [RATES[1], ['Send p99, ms', 'sendP99Ms'], ['End-to-end p99, ms', 'p99Ms'], ...LOSSES],
-  },
 ]
 
 export const PROXY: Section = {

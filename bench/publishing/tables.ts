@@ -56,18 +56,6 @@ const STARTUP: readonly Line[] = [
   ['`npm start` in a clone until ready, s', 'apogee', 'start', 'npm start', 'readySeconds'],
   ['Resident memory, idle, MiB', 'apogee', 'memory', 'idle', 'rssMiB'],
 ]
-const FEATURES: readonly Line[] = [
-  ['Two data members and a witness, 1x64, messages/s', 'witness', 'witness', '1x64', 'perSecond'],
-  ['Three data members, 1x64, messages/s', 'full', 'witness', '1x64', 'perSecond'],
-  ['Leader killed, with a witness: send gap, ms', 'witness', 'witness', 'leader', 'longestMs'],
-  ['Resident memory of the witness, MiB', 'witness', 'witness', 'usage', 'rssMiB'],
-  ['Disk use of the witness, KiB', 'witness', 'witness', 'usage', 'diskKiB'],
-  ['With deduplication, 1x64, messages/s', 'apogee dedup', 'dedup', '1024 B', 'perSecond'],
-  ['Without deduplication, 1x64, messages/s', 'apogee', 'dedup', '1024 B', 'perSecond'],
-  ['`apogee store convert` of 1 GB, s', 'apogee', 'convert', '1 GB', 'seconds'],
-  ['`cp` and `sync` of the same store, s', 'apogee', 'convert', '1 GB', 'cpSyncSeconds'],
-  ['Peak memory of the conversion, MiB', 'apogee', 'convert', '1 GB', 'peakMiB'],
-]
 
 function cells(results: Results, { source, candidates }: Workload): string[] {
   return productNames.map((product) => {
@@ -167,6 +155,5 @@ export function performanceBlocks(results: Results): Record<string, string> {
     security: security(results),
     outages: outages(results),
     startup: list(results, STARTUP),
-    features: list(results, FEATURES),
   }
 }
