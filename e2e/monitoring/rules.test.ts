@@ -270,15 +270,23 @@ const CASES: readonly Case[] = [
   ),
 ]
 
-/** Returns a test of promtool that compares the alerts which have ever fired, and match `scope`, with `fired`. */
-function promtoolTest([name, series, fired]: Case, scope = ''): object {
+/** Compares the alerts which have ever fired, and match `scope`, with `fired`. */
+function firedCheck(fired: readonly string[], scope = ''): object {
   const expr = `group by (alertname) (last_over_time(ALERTS{alertstate="firing",${scope}}[${MINUTES}m]))`
   const samples = fired.map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 }))
+  return { expr, eval_time: `${MINUTES - 2}m`, exp_samples: samples }
+}
+
+function inputOf(series: Series): object[] {
+  return Object.entries(series).map(([labels, values]) => ({ series: labels, values }))
+}
+
+function promtoolTest([name, series, fired]: Case): object {
   return {
     name,
     interval: '1m',
-    input_series: Object.entries(series).map(([labels, values]) => ({ series: labels, values })),
-    promql_expr_test: [{ expr, eval_time: `${MINUTES - 2}m`, exp_samples: samples }],
+    input_series: inputOf(series),
+    promql_expr_test: [firedCheck(fired)],
   }
 }
 
@@ -302,16 +310,14 @@ function labelled(series: Series, labels: string): Series {
 }
 
 const OWN = 'namespace="shop",installation="mq-apogee"'
+const OTHER_LEADER: Series = {
+  ...HEALTHY,
+  [`apogee_broker_is_master{${FOLLOWER}}`]: always(1),
+  [`apogee_broker_accepts_sends{${FOLLOWER}}`]: always(1),
+}
 /** Clusters with the same names: a healthy one with another leader, and one with many faults. */
 const NEIGHBORS: Series = {
-  ...labelled(
-    {
-      ...HEALTHY,
-      [`apogee_broker_is_master{${FOLLOWER}}`]: always(1),
-      [`apogee_broker_accepts_sends{${FOLLOWER}}`]: always(1),
-    },
-    'namespace="shop",installation="second"',
-  ),
+  ...labelled(OTHER_LEADER, 'namespace="shop",installation="second"'),
   ...labelled(HEALTHY, 'namespace="second",installation="mq-apogee"'),
   ...labelled(
     {
@@ -321,9 +327,23 @@ const NEIGHBORS: Series = {
     'namespace="third",installation="mq-apogee"',
   ),
 }
-const WITH_NEIGHBORS = CASES.filter(
-  ([, series]) => !Object.keys(series).join().includes('namespace='),
-).map(([name, series, fired]): Case => [name, { ...labelled(series, OWN), ...NEIGHBORS }, fired])
+/** promtool loads at most 10,000 samples for a query. */
+const GRID_WIDTH = 4
+
+/** Runs the cases side by side. Each shares its namespace with some, and its installation with others. */
+function gridTest(cases: readonly Case[]): object {
+  const input_series: object[] = []
+  const promql_expr_test: object[] = []
+  for (const [index, [, series, fired]] of cases.entries()) {
+    const namespace = `namespace="${index % GRID_WIDTH}"`
+    const scope = `${namespace},installation="${Math.floor(index / GRID_WIDTH)}"`
+    input_series.push(...inputOf(labelled(series, scope)))
+    promql_expr_test.push(firedCheck(fired, scope))
+    if (index < GRID_WIDTH)
+      input_series.push(...inputOf(labelled(OTHER_LEADER, `${namespace},installation="second"`)))
+  }
+  return { interval: '1m', input_series, promql_expr_test }
+}
 
 test('each alert fires for its fault, and none for a healthy cluster or a planned restart', async () => {
   deepEqual(Object.keys(FAULTS).sort(), ALERTS)
@@ -331,7 +351,10 @@ test('each alert fires for its fault, and none for a healthy cluster or a planne
 })
 
 test('other clusters with the same names neither raise nor hide an alert', async () => {
-  await runPromtool(WITH_NEIGHBORS.map((one) => promtoolTest(one, OWN)))
+  const cases = CASES.filter(([, series]) => !Object.keys(series).join().includes('namespace='))
+  const count = Math.ceil(cases.length / GRID_WIDTH ** 2)
+  const grids = Map.groupBy(cases, (_, index) => index % count)
+  await runPromtool([...grids.values()].map(gridTest))
 })
 
 test('every join keeps clusters apart, and every dashboard query selects one', () => {
