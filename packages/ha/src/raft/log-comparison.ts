@@ -37,7 +37,9 @@ export class LogComparison {
 
   constructor(log: ComparedLog) {
     this.log = log
-    this.records = new LogRecords(log.replication)
+    const termBelow = (offset: number): number =>
+      log.terms().findLast(({ from }) => from < offset)?.term ?? 0
+    this.records = new LogRecords(log.replication, termBelow)
     this.old = new PreRaftLog(log.replication, this.records, log.terms)
   }
 

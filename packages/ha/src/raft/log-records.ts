@@ -1,4 +1,4 @@
-import { readInt32, readInt64 } from '@apogee/base'
+import { insertBounded, readInt32, readInt64 } from '@apogee/base'
 import {
   MessageSysFlag,
   RECORD_BLANK_MIN_SIZE,
@@ -21,8 +21,12 @@ import { judgeRecord, type LogReplication } from '@apogee/store'
 export const PRINT_SIZE = 80
 /** The store host follows an IPv4 born host and the store time. Only hole records have none. */
 const STORE_HOST_AT = RECORD_BORN_HOST + 16
-/** Bytes that are read at once in search of a record. */
+/** The first read of a search for a record. Each further one is twice as large, up to WINDOW_SIZE_MAX. */
 const WINDOW_SIZE = 128 * 1024
+const WINDOW_SIZE_MAX = 1 << 20
+const LONG_SEARCHES_MAX = 32
+/** The bytes that RECORD_MAGIC_V1 and RECORD_MAGIC_V2 begin with. */
+const MAGIC_START = Buffer.from([0xda, 0xa3, 0x20])
 /** A record is searched for in this many bytes: more than the largest one has. */
 const SEARCH_BYTES = 64 << 20
 
@@ -37,9 +41,14 @@ export interface LogRecord {
 export class LogRecords {
   private readonly log: LogReplication
   private readonly view = new RecordView()
+  private readonly termBelow: ((offset: number) => number) | undefined
+  /** Among large records, a search can outlast a handshake. The next handshake must then use its result. */
+  private readonly longSearches = new Map<string, Promise<LogRecord | undefined>>()
 
-  constructor(log: LogReplication) {
+  /** `termBelow` returns the Raft term of the bytes that end at an offset. Without it, no search is reused. */
+  constructor(log: LogReplication, termBelow?: (offset: number) => number) {
     this.log = log
+    this.termBelow = termBelow
   }
 
   /** Returns what tells the record with these bytes from all others. */
@@ -92,11 +101,23 @@ export class LogRecords {
    * undefined: none was found.
    */
   async before(end: number, min: number): Promise<LogRecord | undefined> {
+    if (this.termBelow === undefined) return await this.search(end, min)
+    const key = `${min} ${end} ${this.termBelow(end)} ${this.log.repairedBytes}`
+    const known = await this.longSearches.get(key)
+    if (known !== undefined && (await this.at(known.offset))?.bytes === known.bytes) return known
+    const search = this.search(end, min)
+    const found = await insertBounded(this.longSearches, key, search, LONG_SEARCHES_MAX)
+    if (found === undefined || end - found.offset <= WINDOW_SIZE) this.longSearches.delete(key)
+    return found
+  }
+
+  private async search(end: number, min: number): Promise<LogRecord | undefined> {
     const { fileSize } = this.log
+    let windowSize = WINDOW_SIZE
     const lowest = Math.max(min, end - SEARCH_BYTES)
     for (let to = end; to - PRINT_SIZE >= lowest; ) {
       const fileStart = to - 1 - ((to - 1) % fileSize)
-      const from = Math.max(lowest, fileStart, to - WINDOW_SIZE)
+      const from = Math.max(lowest, fileStart, to - windowSize)
       const window = await this.read(from, to - from)
       const place = lastRecord(window, from)
       if (place >= 0) {
@@ -107,6 +128,7 @@ export class LogRecords {
       } else {
         // A record may begin in this window and end in the one above.
         to = from === fileStart || from === lowest ? from : from + PRINT_SIZE - 1
+        windowSize = Math.min(2 * windowSize, WINDOW_SIZE_MAX)
       }
     }
     return undefined
@@ -146,6 +168,8 @@ function countDifferent(a: string, b: string): number {
 /** Returns where the last record begins in `bytes`, which stand at `offset` in the log; −1: there is none. */
 function lastRecord(bytes: Buffer, offset: number): number {
   for (let at = bytes.length - PRINT_SIZE; at >= 0; at--) {
+    at = bytes.lastIndexOf(MAGIC_START, at + RECORD_MAGIC) - RECORD_MAGIC
+    if (at < 0) break
     const magic = readInt32(bytes, at + RECORD_MAGIC)
     if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) continue
     if (readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset + at) return at

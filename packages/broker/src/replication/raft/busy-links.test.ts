@@ -248,3 +248,18 @@ for (const fault of ['dies', 'pauses', 'stops syncing'] as const) {
     await busy.end()
   })
 }
+
+test('a member rejoins although comparing its large last records outlasts a handshake', async () => {
+  const busy = await new BusyGroup(1).start()
+  const { cluster } = busy.group
+  const [member] = busy.followers as [BrokerNode]
+  await busy.burst(2, LARGEST)
+  await cluster.settle(member.stop())
+  await cluster.send(busy.leader, 'orders', 'missed')
+  await cluster.settle(member.start())
+  slowDown(member, ['read'], 300)
+  cluster.world.network.resetConnections(member.host, busy.leader.host)
+  const { written } = busy.leader.services.store.replication
+  ok(member.services.store.replication.stored < written)
+  await cluster.until(() => member.services.store.replication.stored >= written, 20_000)
+})
