@@ -1,5 +1,5 @@
 // Only the timing run keeps the default time limits of client and broker.
-import { equal } from 'node:assert/strict'
+import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertBound, isTimingRun } from '@apogee/base/testing'
 import { rocketmqVersions } from '../harness/builds.ts'
@@ -20,7 +20,9 @@ test('a new broker absorbs bursts of 10,000 asynchronous sends from Java [full]'
     topology: 'masters',
     masters: 1,
     usesProductDefaults: true,
-    conf: isTimingRun() ? {} : { waitTimeMillsInSendQueue: LONG_WAIT_MS },
+    conf: isTimingRun()
+      ? {}
+      : { waitTimeMillsInSendQueue: LONG_WAIT_MS, osPageCacheBusyTimeOutMills: LONG_WAIT_MS },
   })
   t.after(() => cluster.kill())
   await cluster.createTopic(BURST.topic, 4)
@@ -32,7 +34,8 @@ test('a new broker absorbs bursts of 10,000 asynchronous sends from Java [full]'
     const startMs = performance.now()
     const { sent } = await client.run('send', options)
     const tookMs = Math.round(performance.now() - startMs)
-    equal(sent.filter(({ status }) => status === 'SEND_OK').length, BURST.count)
+    deepEqual(sent.filter(({ status }) => status !== 'SEND_OK').slice(0, 3), [], `round ${round}`)
+    equal(sent.length, BURST.count)
     t.diagnostic(`round ${round}: ${tookMs} ms`)
     assertBound(tookMs < ROUND_MAX_MS, `round ${round} took ${tookMs} ms`)
   }
