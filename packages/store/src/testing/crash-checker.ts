@@ -83,6 +83,8 @@ class ImageChecker {
   private readonly prng: Prng
   /** Events up to this moment happened before the crash, in whatever order the last turn ran them. */
   private readonly at: number
+  /** The unsynced records that recovery has reported as damaged. */
+  private torn: readonly Attempt[] = []
 
   constructor(ledger: Ledger, crash: Crash, how: CheckOptions) {
     this.ledger = ledger
@@ -113,8 +115,24 @@ class ImageChecker {
     const it = new TestStore({ seed: 0, clock, disk, prng: this.prng.fork() }, this.options)
     const report = it.store.open()
     // A garbled sector can also hold synced records.
-    demand(report.damaged.length === 0 || this.crash.garbled, 'damage reported', report.damaged)
+    if (this.crash.garbled) return it
+    this.torn = report.damaged.flatMap(({ from, to }) => this.tornRecord(image, from, to) ?? [])
+    demand(this.torn.length === report.damaged.length, 'damage reported', report.damaged)
     return it
+  }
+
+  /**
+   * A power failure can tear a few bytes of an unsynced record, and spare its body and the next record. Recovery cannot
+   * distinguish that from damage to a synced record, so it reports the record and keeps the following ones.
+   */
+  private tornRecord(image: SimDisk, from: number, to: number): Attempt | undefined {
+    const attempt = this.ledger.attempts.find(
+      (one) => one.physicalOffset === from && one.end === to,
+    )
+    if (attempt === undefined || this.crash.mode === 'kill' || this.isPromised(attempt))
+      return undefined
+    const files = [...image.contents().values()]
+    return files.some((bytes) => Buffer.from(bytes).includes(attempt.body)) ? attempt : undefined
   }
 
   /** Reads every queue from its first to its last offset. Returns all messages by id. */
@@ -136,13 +154,14 @@ class ImageChecker {
   /** A garbled sector can hold the end of a synced record. A read skips that record, and must report it as damaged. */
   private readQueue(it: TestStore, topic: string, queueId: number): MessageExt[] {
     const messages: MessageExt[] = []
+    const hasTorn = this.torn.some((one) => one.topic === topic && one.queueId === queueId)
     let offset = it.store.minOffset(topic, queueId)
     while (offset < it.store.maxOffset(topic, queueId)) {
       // This throws if the crash has damaged the queue, which a read would hide by rebuilding it.
       it.store.positionOf(topic, queueId, offset)
       const got = it.get({ topic, queueId, offset })
       demand(got.nextBeginOffset > offset, got.status, topic, queueId, offset)
-      const maySkip = this.crash.garbled && it.store.damage.found > 0
+      const maySkip = hasTorn || (this.crash.garbled && it.store.damage.found > 0)
       for (const { queueOffset } of [...got.messages, { queueOffset: got.nextBeginOffset }]) {
         const isNext = maySkip ? queueOffset >= offset : queueOffset === offset
         demand(isNext, 'not dense', topic, queueId, offset)
@@ -218,7 +237,7 @@ class ImageChecker {
     found: ReadonlyMap<string, MessageExt>,
   ): void {
     if (attempt.prepared || attempt.physicalOffset < this.expiredThrough(it)) return
-    if (found.has(attempt.id) || this.crash.garbled) return
+    if (found.has(attempt.id) || this.crash.garbled || this.torn.includes(attempt)) return
     const { id, physicalOffset, queueOffset } = attempt
     demand(!this.isPromised(attempt), 'lost', id, physicalOffset, queueOffset, attempt.topic)
     const below = attempt.end <= it.store.maxPhysicalOffset
