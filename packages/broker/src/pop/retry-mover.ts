@@ -43,7 +43,7 @@ export interface RetryMoverDeps {
  * Moves the messages in a retry topic that their group does not read any more. Groups that receive by POP and groups
  * that pull have different retry topics, and a group can change from one to the other. The retry topic of POP also has
  * two forms of name, of which a group reads one. This class receives the messages itself, with an invisible time of 0. The
- * Reviver then copies them to the other retry topic, so that a crash neither loses nor doubles them.
+ * Reviver then copies them to the other retry topic, so that a crash cannot lose them.
  */
 export class RetryMover {
   private readonly deps: RetryMoverDeps

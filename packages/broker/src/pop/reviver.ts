@@ -53,7 +53,8 @@ export interface ReviverDeps extends RedeliveryDeps {
 /**
  * Gives messages to their group again when their invisible time is over. It copies them to the group's retry topic or,
  * after as many attempts as the group has, to its dead-letter topic. The copy and the record which says that the original
- * is done are stored together or not at all, so that a crash neither loses nor doubles a message. Java: PopReviveService.
+ * is done are written together, in that order. A crash never loses a message, and duplicates it only by tearing that
+ * write. Java: PopReviveService.
  */
 export class Reviver {
   /** Number of messages that were copied to retry topics. */

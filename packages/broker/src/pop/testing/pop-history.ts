@@ -9,6 +9,8 @@ const SEND_MS = 1000
 const INVISIBLE_MS = 2000
 /** An acknowledgement is in the log after this time at the latest. A crash may undo younger ones. */
 const LOGGED_MS = 500
+/** A write and its sync take less than this on the simulated disk. */
+const WRITE_MS = 10
 
 /** Stands for an answer that never came. */
 const UNKNOWN = { code: -1 } as Response
@@ -25,6 +27,8 @@ export interface HistoryWorld {
 
 interface Delivery {
   readonly atMs: number
+  readonly storedMs: number
+  readonly times: number
   /** The earliest time at which another consumer may get the message. */
   untilMs: number
   /** Its acknowledgement was sent but not answered, so the broker may have stored it. */
@@ -36,6 +40,8 @@ interface Sent {
   readonly deliveries: Delivery[]
   /** When its acknowledgement was answered; −1: never. */
   ackedMs: number
+  /** Whether the log has two independent copies of one retry. */
+  isDuplicated?: boolean
 }
 
 /**
@@ -124,11 +130,20 @@ export class PopHistory {
     }
   }
 
-  private received({ text, times }: Popped, popTime: number): void {
+  private received({ message, text, times }: Popped, popTime: number): void {
     const sent = this.sent.get(text) ?? { text, deliveries: [], ackedMs: -1 }
     this.sent.set(text, sent)
     this.deliveries++
     const last = sent.deliveries.at(-1)
+    const delivery = {
+      atMs: popTime,
+      untilMs: popTime + INVISIBLE_MS,
+      storedMs: message.storeTimestamp,
+      times,
+    }
+    sent.isDuplicated ||= sent.deliveries.some((other) => this.areTornCopies(other, delivery))
+    sent.deliveries.push(delivery)
+    if (sent.isDuplicated) return
     if (last !== undefined && popTime < last.untilMs) {
       const earlyMs = last.untilMs - popTime
       this.problems.push(`${text} came again ${earlyMs} ms too early, received ${times} times`)
@@ -136,7 +151,14 @@ export class PopHistory {
     if (sent.ackedMs >= 0 && !this.wasCrashNear(sent.ackedMs)) {
       this.problems.push(`${text} came again after its acknowledgement`)
     }
-    sent.deliveries.push({ atMs: popTime, untilMs: popTime + INVISIBLE_MS })
+  }
+
+  /** A crash can keep a retry, and lose the record in the same write that finishes its original. It is then stored again. */
+  private areTornCopies(a: Delivery, b: Delivery): boolean {
+    if (a.times !== b.times) return false
+    const firstMs = Math.min(a.storedMs, b.storedMs)
+    const limitMs = Math.min(Math.max(a.storedMs, b.storedMs), firstMs + WRITE_MS)
+    return this.crashes.some((crashMs) => firstMs <= crashMs && crashMs < limitMs)
   }
 
   private async treat(client: RemotingClient, popped: Popped): Promise<void> {
