@@ -33,6 +33,7 @@ test('every file runs once in the release run, or with all its cases in the comp
   equal(new Set(release).size, release.length)
   for (const suite of SUITES) {
     deepEqual(variablesOf(suite, 'compatibility'), variablesOf(suite, 'full'))
+    if (suite.name === 'simulator') continue
     const { APOGEE_RELEASE, ...others } = variablesOf(suite, 'release')
     deepEqual(others, variablesOf(suite, 'full'))
     equal(APOGEE_RELEASE, suite.kind === 'e2e' ? '1' : undefined)
@@ -42,6 +43,17 @@ test('every file runs once in the release run, or with all its cases in the comp
       ok(release.includes(file) && compatibility.includes(file), file)
     }
   }
+})
+
+test('simulations run their first seeds in the release run, and all in the compatibility run', () => {
+  const suite = SUITES.find(({ name }) => name === 'simulator')!
+  deepEqual(filesOf(suite, 'compatibility'), filesOf(suite, 'full'))
+  equal(variablesOf(suite, 'release')['APOGEE_LONG'], undefined)
+  const release = allFiles('release')
+  deepEqual(
+    filesOf(suite, 'full').filter((file) => !release.includes(file)),
+    ['e2e/seeds/planted-bugs.test.ts', 'e2e/seeds/soak.test.ts'],
+  )
 })
 
 test('a file that names an Apache server, an old client or an earlier release is in the compatibility run', () => {

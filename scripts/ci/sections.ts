@@ -60,7 +60,8 @@ function npmSection(name: string, args: readonly string[]): Section {
 function suiteSection(suite: Suite, run: Run): Section {
   const script = suite.name === 'test' ? ['test'] : ['run', `test:${suite.name}`]
   const plain = npmSection(suite.name, [...script, '--', '--run', run])
-  const isBackground = suite.name === 'simulator' && (run === 'full' || run === 'release')
+  const isBackground =
+    suite.name === 'simulator' && ['full', 'release', 'compatibility'].includes(run)
   return {
     name: suite.name,
     command: suite.needsRoot === true ? asRoot(plain.command) : plain.command,

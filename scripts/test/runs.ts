@@ -2,7 +2,7 @@
 import { globSync } from 'node:fs'
 import { testsUsing } from './imports.ts'
 import type { Suite } from './suites.ts'
-import { hasLongForm } from './unit-tests.ts'
+import { longRealTimeTests } from './unit-tests.ts'
 
 export const RUNS = ['gate', 'release', 'compatibility', 'full', 'timing', 'explore'] as const
 export type Run = (typeof RUNS)[number]
@@ -27,7 +27,7 @@ const COMPATIBILITY = [
 ]
 
 export function filesOf(suite: Suite, run: Run): string[] {
-  if (run === 'gate' && suite.kind !== 'unit') {
+  if (hasGateForm(suite, run) && suite.kind !== 'unit') {
     return suite.gateFile === undefined ? [] : globSync(suite.gateFile).sort()
   }
   const files = suite.files().sort()
@@ -37,11 +37,18 @@ export function filesOf(suite: Suite, run: Run): string[] {
   return files
 }
 
+/** A simulation gives the same result each time, so the release run, which is repeated, leaves its long form to the other. */
+function hasGateForm(suite: Suite, run: Run): boolean {
+  return run === 'gate' || (run === 'release' && suite.name === 'simulator')
+}
+
 function divide(suite: Suite, files: string[]): Record<'release' | 'compatibility', string[]> {
+  if (suite.name === 'simulator') return { release: [], compatibility: files }
   if (suite.kind === 'long') return { release: files, compatibility: [] }
-  // A `long` suite runs the other files, with the same assertions and more seeds.
-  if (suite.kind === 'unit')
-    return { release: files.filter((file) => !hasLongForm(file)), compatibility: [] }
+  if (suite.kind === 'unit') {
+    const inLongForm = longRealTimeTests()
+    return { release: files.filter((file) => !inLongForm.includes(file)), compatibility: [] }
+  }
   const listed = globSync(COMPATIBILITY)
   const mixed = testsUsing(files, OMITS_CASES)
   return {
@@ -52,7 +59,7 @@ function divide(suite: Suite, files: string[]): Record<'release' | 'compatibilit
 
 /** Returns the environment variables that tell the tests of a suite about the run. */
 export function variablesOf(suite: Suite, run: Run): Record<string, string> {
-  if (run === 'gate') return {}
+  if (hasGateForm(suite, run)) return {}
   return {
     APOGEE_FULL: '1',
     ...(run === 'release' && suite.kind === 'e2e' ? { APOGEE_RELEASE: '1' } : {}),

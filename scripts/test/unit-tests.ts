@@ -88,7 +88,7 @@ function longTests(): string[] {
 }
 
 /** Whether a test file passes a `long` value to one of the helpers in packages/base/src/testing/seeds.ts. */
-export function hasLongForm(file: string): boolean {
+function hasLongForm(file: string): boolean {
   const text = readFileSync(file, 'utf8')
   return text.includes("from '@apogee/base/testing'") && /\bquick: [^}]*\blong: /.test(text)
 }
