@@ -131,7 +131,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'tail-not-cut',
     simulator: 'cluster:dledger',
-    seed: 38,
+    seed: 44,
     what: 'messages that a new leader does not have stay in the log (rocketmq#10666)',
     file: `${STORE}/raft-log.ts`,
     find: 'this.parts.log.truncate(to, done)',
@@ -265,7 +265,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'lost-disk-forgotten',
     simulator: 'cluster:dledger',
-    seed: 16,
+    seed: 21,
     what: 'a broker that has lost its disk has its whole vote at once',
     file: `${RAFT_DRIVER}/restore-core.ts`,
     // The node neither doubts its empty log, nor believes the peers that remember another store.
@@ -365,7 +365,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'retry-forgotten',
     simulator: 'cluster:dledger',
-    seed: 30,
+    seed: 85,
     what: 'a message whose handler failed is gone when the broker does not take it back at once',
     file: 'packages/client/src/consumer/send-back.ts',
     find: 'await this.sendToRetryTopic(message, fields)',

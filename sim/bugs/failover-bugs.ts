@@ -17,7 +17,7 @@ export const FAILOVER_BUGS: readonly PlantedBug[] = [
     what: "a member leads before it has the founder's tables",
     rule: /^metadata:/,
     simulator: 'failover',
-    seed: 127,
+    seed: 219,
     file: 'packages/ha/src/raft/table-origin.ts',
     find: "return source !== 'none'",
     replace: 'return true',
