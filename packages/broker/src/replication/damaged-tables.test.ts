@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { DeleteSubscriptionGroupRequestHeader, RequestCode } from '@apogee/protocol'
 import { ReplicaPair } from './testing/replica-pair.ts'
 import {
   assertTables,
@@ -42,6 +43,55 @@ for (const [name, harm] of Object.entries(HARMS)) {
       ok(node.services.store.damageReport.repairedByKind.table >= 3)
       await pair.stop()
       deepEqual(damagedFiles(node), [])
+    })
+  }
+}
+
+for (const table of ['topics', 'subscriptionGroup', 'consumerOffset']) {
+  for (const role of ['master', 'slave'] as const) {
+    test(`deletions stay when only the ${table} table of a ${role} is reverted`, async () => {
+      const pair = await new ReplicaPair(76).start()
+      const { cluster, master, slave } = pair
+      await cluster.createTopic(master, 'old')
+      for (const topic of ['recreated', 'orders']) {
+        await cluster.createTopic(master, topic)
+        await cluster.fill(master, topic, 3)
+        for (const group of ['g', 'gone']) {
+          master.services.groups.find(group)
+          await cluster.commit(master, group, topic, 2)
+        }
+      }
+      await cluster.pass(12_000)
+      const before = metadataOf(pair[role])
+      await cluster.deleteTopic(master, 'recreated')
+      await cluster.createTopic(master, 'recreated')
+      await cluster.fill(master, 'recreated', 3)
+      const code = RequestCode.DELETE_SUBSCRIPTIONGROUP
+      const header = { groupName: 'gone', cleanOffset: true }
+      await cluster.call(master.address, code, DeleteSubscriptionGroupRequestHeader, header)
+      // The slave then has exactly the master's record of this deletion.
+      await slave.stop()
+      await cluster.deleteTopic(master, 'old')
+      await slave.start()
+      await cluster.pass(12_000)
+      await pair[role].stop()
+      HARMS.reverted(pair[role], `${ROOT}/config/${table}.json`, before)
+      await pair[role].start()
+      await cluster.pass(12_000)
+      for (const { groups, offsets, topics } of [master.services, slave.services]) {
+        deepEqual(
+          ['old', 'recreated'].filter((name) => topics.select(name)),
+          ['recreated'],
+        )
+        deepEqual(
+          ['g', 'gone'].filter((name) => groups.select(name)),
+          ['g'],
+        )
+        equal(offsets.queryOffset('g', 'recreated', 0), -1)
+        equal(offsets.queryOffset('gone', 'orders', 0), -1)
+        equal(offsets.queryOffset('g', 'orders', 0), 2)
+      }
+      await pair.stop()
     })
   }
 }

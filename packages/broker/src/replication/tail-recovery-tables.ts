@@ -8,6 +8,7 @@ import type { DataVersionFields } from '../versions/data-version.ts'
 import type { DeletionRecords } from './deletion-records.ts'
 import { QueueStarts } from './queue-starts.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
+import { dropRevivedOffsets } from './revived-offsets.ts'
 import type { FetchedTable, MasterTables } from './slave/master-tables.ts'
 
 export interface TailRecoveryOwners extends ReplicaOwners {
@@ -62,6 +63,7 @@ export async function recoverTablesFromSlave(
   owners.repairs.keepEdits()
   const deletions = records?.topics ?? topics.deletions
   mergeTopics(owners, { ...topics, deletions }, slaveWins || lacks('topics'), isReplaced)
+  if (isNewer(topics.version, loaded)) dropRevivedTopics(owners, { ...topics, deletions })
   if (lacks('deletedTopics')) restoreDeletions(owners, deletions)
   // After a deletion of which the slave has not heard, its offsets count messages of the deleted topic.
   const isStale = (topic: string): boolean =>
@@ -75,6 +77,14 @@ export async function recoverTablesFromSlave(
     // Each call copies some of the topics.
   }
   return true
+}
+
+/** The master's table can be older than its own record of a deletion, which `mergeTopics` then does not apply again. */
+function dropRevivedTopics(
+  { topics }: TailRecoveryOwners,
+  { deletions, rows }: FetchedTable<TopicConfig>,
+): void {
+  topics.delete([...deletions.keys()].filter((name) => !rows.has(name) && topics.select(name)))
 }
 
 function restoreDeletions(
@@ -96,9 +106,10 @@ function mergeGroups(
   deletions: DeletionRecords['groups'],
   isReplaced: boolean,
 ): void {
+  const isOutdated = isNewer(version, groups.dataVersion)
   for (const [group, deletion] of deletions) {
     const news = deletedGroups.merge(group, deletion)
-    if (news.group) groups.delete(group)
+    if (news.group || (isOutdated && !rows.has(group))) groups.delete(group)
     if (news.offsets) offsets.removeOffset(group)
   }
   if (isReplaced) {
@@ -137,13 +148,16 @@ function mergeTopics(
 }
 
 async function mergeOffsets(
-  { offsets, repairs }: TailRecoveryOwners,
+  owners: TailRecoveryOwners,
   slave: MasterTables,
   isReplaced: boolean,
   isStale: (topic: string) => boolean,
 ): Promise<void> {
-  const entries = offsetEntries((await slave.offsets(true))!.table.offsetTable)
+  const { offsets, repairs } = owners
+  const { offsetTable } = (await slave.offsets(true))!.table
+  const entries = offsetEntries(offsetTable)
   if (isReplaced) return offsets.replaceAll(entries, null)
+  dropRevivedOffsets(owners, offsetTable)
   // An earlier version of the table may predate a reset to a lower offset.
   const isDamaged = repairs.has('consumerOffset')
   const higher = entries.flatMap(({ group, offsets: theirs, topic }) => {

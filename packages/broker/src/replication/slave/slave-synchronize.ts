@@ -7,6 +7,7 @@ import type { TableRepairs } from '../../persist/table-repairs.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import { QueueStarts } from '../queue-starts.ts'
+import { dropRevivedOffsets } from '../revived-offsets.ts'
 import { mergedOffsets, offsetsToReport } from './core/offset-merge.ts'
 import { nextRoundMs } from './core/round-plan.ts'
 import { HeldProgress } from './held-progress.ts'
@@ -23,7 +24,7 @@ export interface SlaveSynchronizeDeps extends TableCopyDeps, Pick<MasterSessionD
   clock: Clock
   schedule: ScheduleMessageService
   timers: TimerMessageService
-  repairs: Pick<TableRepairs, 'end' | 'isDue'>
+  repairs: Pick<TableRepairs, 'end' | 'has' | 'isDue'>
   /** Called when the master's main port has answered, or failed to. `isSilent`: a request timed out. */
   answering: (isAnswering: boolean, isSilent: boolean) => void
 }
@@ -254,6 +255,7 @@ export class SlaveSynchronize {
     copy.hasStaleOffsets = false
     const { dataVersion, offsetTable } = fetched.table
     const logEnd = fetched.logEnd ?? replication.status.masterOffset
+    dropRevivedOffsets(this.deps, offsetTable)
     copy.logSlaveOnly('offsets', await slaveOnly.find(offsetTable))
     if (session.isOver) return
     const { higher, settled } = offsetsToReport(offsetTable, committed.all())

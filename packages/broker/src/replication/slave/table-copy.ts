@@ -7,6 +7,7 @@ import type {
 } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { TableFile } from '../../persist/table-file.ts'
+import type { TableRepairs } from '../../persist/table-repairs.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
 import type { GroupDeletion } from '../../subscription/deleted-groups.ts'
 import type { RetryOwners } from '../../topic/retry-owners.ts'
@@ -30,6 +31,7 @@ export interface TableCopyDeps extends MetadataOwners {
   stats: BrokerStats
   loggedDeletions: LoggedDeletions
   retryOwners: RetryOwners
+  repairs: Pick<TableRepairs, 'has'>
   /** Offsets that clients committed here and that the master does not have yet. */
   committed: SlaveOffsets
   files: { readonly offsets: Pick<TableFile, 'saveSoon'> }
@@ -157,11 +159,13 @@ export class TableCopy {
     const { groupRecords, listedGroups, tables } = this
     const { committed, deletedGroups, groups, loggedDeletions, modes, offsets } = this.deps
     const gone = yield* listedGroups.next(rows, version)
+    // The earlier version that replaces a damaged table can predate a known deletion.
+    const isOutdated = this.deps.repairs.has('subscriptionGroup')
     for (const [group, deletion] of groupRecords) {
       yield
       const news = deletedGroups.merge(group, deletion)
       loggedDeletions.dropIfApplied(group)
-      if (news.group && !rows.has(group)) groups.delete(group)
+      if ((news.group || isOutdated) && !rows.has(group)) groups.delete(group)
       if (news.group) {
         modes.forgetGroups([group])
         tables.forgetModes()
