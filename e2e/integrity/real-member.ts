@@ -11,6 +11,7 @@ import {
 import { join, relative } from 'node:path'
 import { credentialsFor } from '@apogee/broker/testing'
 import { DAMAGE_SUMMARY_KEY, type DamageSummary, RequestCode } from '@apogee/protocol'
+import type { LostMessages } from '@apogee/store'
 import type { Files, Member, Report } from '../../sim/damage/site.ts'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { RawClient } from '../harness/raw-client.ts'
@@ -22,6 +23,7 @@ export class RealMember implements Member {
   readonly files: Files
   readonly node: BrokerNode
   refusal: Member['refusal'] = null
+  private outputStart = 0
 
   constructor(node: BrokerNode) {
     this.name = node.name
@@ -43,12 +45,11 @@ export class RealMember implements Member {
   async start(): Promise<void> {
     const { node } = this
     if (node.isRunning || this.refusal !== null) return
-    const before = existsSync(node.outputFile) ? statSync(node.outputFile).size : 0
+    this.outputStart = existsSync(node.outputFile) ? statSync(node.outputFile).size : 0
     try {
       await node.start()
     } catch (error) {
-      const lines = readFileSync(node.outputFile).subarray(before).toString().split('\n')
-      const line = lines.find((one) => one.includes('start_failed'))
+      const line = this.linesSinceStart().find((one) => one.includes('start_failed'))
       const code = /\bcode\W+([A-Z_]+)/.exec(line ?? '')?.[1] ?? null
       this.refusal = { code, message: line ?? (error as Error).message }
     }
@@ -67,9 +68,24 @@ export class RealMember implements Member {
     const { repaired, unrepaired } = JSON.parse(text) as DamageSummary
     const open = unrepaired.map((damage) => {
       const listed = damage.messages.reduce((sum, { from, to }) => sum + to - from, 0)
-      return { ...damage, isAbridged: listed < damage.lostMessages }
+      return listed < damage.lostMessages ? { ...damage, messages: this.loggedLosses() } : damage
     })
     return { lastPassMs, kinds: [...unrepaired, ...repaired].map(({ kind }) => kind), open }
+  }
+
+  /** The runtime info lists only the first ranges of lost messages, and the log has all. */
+  private loggedLosses(): LostMessages[] {
+    return this.linesSinceStart()
+      .filter((line) => line.includes('"event":"messages_lost"'))
+      .flatMap((line) => (JSON.parse(line) as { messages: LostMessages[] }).messages)
+  }
+
+  private linesSinceStart(): string[] {
+    return readFileSync(this.node.outputFile)
+      .subarray(this.outputStart)
+      .toString()
+      .split('\n')
+      .slice(0, -1)
   }
 }
 

@@ -40,8 +40,6 @@ export interface ReportedDamage {
   readonly to?: number | undefined
   readonly isLost: boolean
   readonly messages: readonly LostMessages[]
-  /** Whether `messages` has only the first ranges, as in the runtime info of a broker. */
-  readonly isAbridged?: boolean
 }
 
 /** The integrity status of a broker since its start. */

@@ -227,8 +227,7 @@ export class Trial {
     const losses = [...this.losses.values()]
     const isInLog = ({ from = 0, kind, to = 0 }: ReportedDamage): boolean =>
       (kind === 'record' || kind === 'log_file') && from <= logOffset && logOffset < to
-    if (isDirect(stream))
-      return losses.some((one) => covers(one.messages, message) || (one.isAbridged && isInLog(one)))
+    if (isDirect(stream)) return losses.some((one) => covers(one.messages, message))
     if (losses.some(isInLog)) return true
     // Clients do not learn the positions of the copies that the broker makes.
     const copies = COPIES[stream.kind] ?? []
