@@ -2,6 +2,7 @@
 import { equal } from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { getPriority, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { RequestCode, SITE_STATUS_KEY, type SiteStatus } from '@apogee/protocol'
@@ -21,6 +22,7 @@ export const NAMESRV_PORT = 9876
 export const PROXY_PORT = 9080
 const FIRST_BROKER_PORT = 10_911
 const PORTS_PER_BROKER = 10
+const HIGH_PRIORITY = -10
 
 interface DataCenterOptions {
   readonly dir: string
@@ -100,6 +102,16 @@ export class DataCenter {
 
   async kill(): Promise<void> {
     await Promise.all([...this.brokers, ...this.proxies, this.namesrv].map((one) => one.kill()))
+  }
+
+  /** Lets the brokers' event loops run as if the other site and the applications had machines of their own. */
+  async withPriority<T>(work: () => Promise<T>): Promise<T> {
+    const set = (priority: number): void => {
+      for (const { pid } of this.brokers.filter(({ isRunning }) => isRunning))
+        setPriority(pid, priority)
+    }
+    set(HIGH_PRIORITY)
+    return await work().finally(() => set(getPriority()))
   }
 
   /** Runs the CLI at this site, so that it reaches the other one only over the link. Rejects if it fails. */
