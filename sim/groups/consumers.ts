@@ -135,7 +135,7 @@ export class Consumers {
     const dueMs = answer === 'ack' || answer === 'dead' ? null : scene.nowMs + INVISIBLE_MS[answer]
     if (!isLive) return isAccepted ? group.acceptLate(receipt, dueMs) : undefined
     if (!isAccepted) throw new Breach(`refused: the ${answer} of m${delivery.id} by ${group.name}`)
-    if (answer === 'dead') group.dead.push({ message: copy.message, isOptional: false })
+    if (answer === 'dead') group.giveUp(copy.message)
     if (dueMs === null) group.finish(copy, scene.nowMs + UNDONE_MS.acknowledgement)
     else copy.dueMs = dueMs
   }
@@ -180,7 +180,7 @@ export class Consumers {
     const isAccepted = await scene.remoting.sendBack(delivery, fate === 'dead' ? undefined : level)
     if (!group.copies.includes(copy)) return
     if (!isAccepted) throw new Breach(`refused: ${group.name} cannot send back m${delivery.id}`)
-    if (fate === 'dead') group.dead.push({ message: copy.message, isOptional: false })
+    if (fate === 'dead') group.giveUp(copy.message)
     else group.sendBack(copy, scene.nowMs + LEVELS_MS[level - 1]!)
   }
 

@@ -250,6 +250,12 @@ export class Group {
     for (const [topic, safeMs] of this.offsets) if (safeMs > atMs) this.offsets.delete(topic)
   }
 
+  /** A consumer dead-letters a message. The broker need not store a second dead letter of it. */
+  giveUp(message: Message): void {
+    const isOptional = this.dead.some((one) => one.message === message && !one.isOptional)
+    this.dead.push({ message, isOptional })
+  }
+
   /** Compares the list of dead letters with the model, and learns from it where the model allows two outcomes. */
   checkDead(letters: readonly { readonly id: number; readonly topic: string | null }[]): void {
     const unlisted = this.dead.toSorted((a, b) => Number(a.isOptional) - Number(b.isOptional))
