@@ -84,7 +84,7 @@ function dropRevivedTopics(
   { topics }: TailRecoveryOwners,
   { deletions, rows }: FetchedTable<TopicConfig>,
 ): void {
-  topics.delete([...deletions.keys()].filter((name) => !rows.has(name) && topics.select(name)))
+  topics.delete([...deletions.keys()].filter((name) => !rows.has(name)))
 }
 
 function restoreDeletions(
