@@ -37,7 +37,7 @@ export function filesOf(suite: Suite, run: Run): string[] {
   return files
 }
 
-/** A simulation gives the same result each time, so the release run, which is repeated, leaves its long form to the other. */
+/** Simulations are deterministic, so their long form runs once, in the compatibility run. */
 function hasGateForm(suite: Suite, run: Run): boolean {
   return run === 'gate' || (run === 'release' && suite.name === 'simulator')
 }

@@ -153,7 +153,7 @@ export class PopHistory {
     }
   }
 
-  /** A crash can keep a retry, and lose the record in the same write that finishes its original. It is then stored again. */
+  /** A torn write can keep a retry but lose the record that finishes its original, so the retry is stored again. */
   private areTornCopies(a: Delivery, b: Delivery): boolean {
     if (a.times !== b.times) return false
     const firstMs = Math.min(a.storedMs, b.storedMs)
