@@ -1,8 +1,9 @@
 // The servers of one site. They share a network namespace, and have access control and enforced, verified TLS.
 import { equal } from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { getPriority, setPriority } from 'node:os'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { getPriority } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { RequestCode, SITE_STATUS_KEY, type SiteStatus } from '@apogee/protocol'
@@ -104,11 +105,13 @@ export class DataCenter {
     await Promise.all([...this.brokers, ...this.proxies, this.namesrv].map((one) => one.kill()))
   }
 
-  /** Lets the brokers' event loops run as if the other site and the applications had machines of their own. */
+  /** Lets the servers run as if the other site and the applications had machines of their own. */
   async withPriority<T>(work: () => Promise<T>): Promise<T> {
     const set = (priority: number): void => {
-      for (const { pid } of this.brokers.filter(({ isRunning }) => isRunning))
-        setPriority(pid, priority)
+      const running = [...this.brokers, this.namesrv].filter(({ isRunning }) => isRunning)
+      // On Linux, each thread has its own priority. A thread can end at any time, so failures are expected.
+      const threads = running.flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`))
+      spawnSync('renice', ['--priority', String(priority), '-p', ...threads])
     }
     set(HIGH_PRIORITY)
     return await work().finally(() => set(getPriority()))
