@@ -5,12 +5,15 @@ import { dirname, join } from 'node:path'
 import { commandsOf } from '../../scripts/snippets/extract.ts'
 import { apogeeCommand, startApogeeProcess } from '../harness/apogee.ts'
 import { rootFolder } from '../harness/builds.ts'
+import { QUICK_START } from '../harness/java.ts'
 import { mustRun, RunningProcess, temporaryFolder } from '../harness/processes.ts'
 
 /** The first build downloads its dependencies. */
 const BUILD_LIMIT_MS = 600_000
 /** The Java client can take 50 s to discover the retry topic of a new group. */
 export const OUTPUT_LIMIT_MS = 120_000
+/** The optimizing compiler would take most of the CPU time of Maven and the applications. */
+const JVM_FLAGS = [...QUICK_START, '-XX:TieredStopAtLevel=1'].join(' ')
 const CLI = 'apogee '
 const FREE_PORTS = '--port 0 --namesrv-port 0 --http-port 0 --set grpcServerPort=0'.split(' ')
 
@@ -73,7 +76,8 @@ export class PageProject {
       return apogeeCommand(words, { NAMESRV_ADDR: this.nameserver })
     }
     const args = ['-c', `exec ${line}`]
-    return mustRun({ command: 'sh', args, cwd: this.folder, timeoutMs: BUILD_LIMIT_MS })
+    const env = { MAVEN_OPTS: `${process.env['MAVEN_OPTS'] ?? ''} ${JVM_FLAGS}` }
+    return mustRun({ command: 'sh', args, env, cwd: this.folder, timeoutMs: BUILD_LIMIT_MS })
   }
 
   /**
@@ -103,7 +107,11 @@ export class PageProject {
       args: ['-c', `exec ${text}`],
       cwd: this.folder,
       // The clients write their logs below the home directory.
-      env: { ...env, HOME: this.folder, JAVA_TOOL_OPTIONS: `-Duser.home=${this.folder}` },
+      env: {
+        ...env,
+        HOME: this.folder,
+        JAVA_TOOL_OPTIONS: `-Duser.home=${this.folder} ${JVM_FLAGS}`,
+      },
       logFile: join(this.folder, 'output.log'),
     })
   }
