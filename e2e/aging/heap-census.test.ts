@@ -8,6 +8,7 @@ import { type Census, growth, takeCensus } from './heap-census.ts'
 const TOLERANCE = { values: 5, slots: 0, matches: 0 }
 const NODE_FIELDS = ['type', 'name', 'id', 'self_size', 'edge_count']
 const VALUES = 20
+const NO_FIELD = ''
 
 /** Takes the census of a heap with one `Server`, whose `field` holds an array of objects with the IDs from `firstId`. */
 function censusWith(t: TestContext, field: string, firstId: number, earlier?: Census): Census {
@@ -19,7 +20,8 @@ function censusWith(t: TestContext, field: string, firstId: number, earlier?: Ce
     [0, 2, firstId, 0, VALUES],
     ...values.map((i) => [0, 3, firstId + 1 + i, 0, 0]),
   ]
-  const edges = [[0, 0, 1], [1, 4, 2], ...values.map((i) => [0, i, 3 + i])]
+  const toArray = field === NO_FIELD ? [0, 0, 2] : [1, 4, 2]
+  const edges = [[0, 0, 1], toArray, ...values.map((i) => [0, i, 3 + i])]
   const meta = {
     node_fields: NODE_FIELDS,
     node_types: [['object', 'synthetic']],
@@ -38,6 +40,11 @@ function censusWith(t: TestContext, field: string, firstId: number, earlier?: Ce
 
 test('old objects that are reached through another field are not growth', (t) => {
   const before = censusWith(t, 'first', 100)
+  deepEqual(growth(before, censusWith(t, 'second', 100, before), TOLERANCE), [])
+})
+
+test('old objects that no field held before are not growth', (t) => {
+  const before = censusWith(t, NO_FIELD, 100)
   deepEqual(growth(before, censusWith(t, 'second', 100, before), TOLERANCE), [])
 })
 

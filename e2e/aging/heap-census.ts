@@ -27,6 +27,8 @@ export interface Census {
   readonly holdings: ReadonlyMap<string, Holding>
   /** The field of each object, by the ID that V8 keeps for it across the snapshots of a process. */
   readonly fieldsById: ReadonlyMap<number, string>
+  /** The IDs of the other objects, such as the exports of modules, whose shortest path leads through no field. */
+  readonly uncounted: ReadonlySet<number>
 }
 
 interface Snapshot {
@@ -105,8 +107,8 @@ class HeapGraph {
 }
 
 /**
- * Omits what only the `ignored` fields retain. An object that an `earlier` census has counted stays with the same field:
- * the shortest path to a shared object, such as a module, depends on what the process is doing during the snapshot.
+ * Omits what only the `ignored` fields retain. An object that existed at an `earlier` census stays with the same field,
+ * or stays uncounted: the shortest path to a shared object depends on what the process is doing during the snapshot.
  */
 export function takeCensus(
   file: string,
@@ -117,6 +119,7 @@ export function takeCensus(
   const graph = new HeapGraph(JSON.parse(readFileSync(file, 'utf8')) as Snapshot, new Set(ignored))
   const holdings = new Map<string, Holding>()
   const fieldsById = new Map<number, string>()
+  const uncounted = new Set(Array.from(graph.parents, (_, node) => graph.read(node, 'id')))
   for (const node of graph.reachable) {
     const type = graph.typeOf(node)
     const id = graph.read(node, 'id')
@@ -126,6 +129,8 @@ export function takeCensus(
       fieldsById.get(graph.read(graph.parents[node]!, 'id'))
     if (field === undefined) continue
     fieldsById.set(id, field)
+    if (earlier?.uncounted.has(id) === true) continue
+    uncounted.delete(id)
     if (!holdings.has(field)) {
       holdings.set(field, { values: 0, slots: 0, matches: [], path: pathTo(graph, node) })
     }
@@ -141,7 +146,7 @@ export function takeCensus(
       holder.slots += graph.read(node, 'self_size') / SLOT_BYTES
     }
   }
-  return { holdings, fieldsById }
+  return { holdings, fieldsById, uncounted }
 }
 
 /** Returns the instance field or closure variable that refers to a node, or null if the node is inside a container. */
