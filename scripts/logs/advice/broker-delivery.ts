@@ -51,6 +51,8 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
     'Use `apogee group reset-offset` to move the group to the timestamp. See [Starting position](../guide/starting-position.md#pop-and-grpc).',
   offsets_full:
     'Delete unused groups and their offsets with `apogee group delete GROUP -r true`, or raise `offsetsMax`.',
+  offsets_predate_deletion:
+    'No action is needed. The affected groups start at their configured position, as they do after any deletion of their offsets.',
   offsets_truncated:
     'Expected if the end of the commit log was lost, for example in a power failure with `ASYNC_FLUSH`. Otherwise check that the broker is using the correct store. See [Recovery](../operating/recovery.md#consumers-that-were-ahead-of-the-log).',
   pop_checkpoint_refused: STORE,

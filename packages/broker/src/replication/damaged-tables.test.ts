@@ -76,8 +76,14 @@ for (const table of ['topics', 'subscriptionGroup', 'consumerOffset']) {
       await cluster.pass(12_000)
       await pair[role].stop()
       HARMS.reverted(pair[role], `${ROOT}/config/${table}.json`, before)
+      const dropped: unknown[] = []
+      const warn = ({ count, event }: { count?: number; event?: string }): void => {
+        if (event === 'offsets_predate_deletion') dropped.push(count)
+      }
+      cluster.log = { ...cluster.log, warn }
       await pair[role].start()
       await cluster.pass(12_000)
+      deepEqual(dropped, table === 'consumerOffset' ? [3] : [])
       for (const { groups, offsets, topics } of [master.services, slave.services]) {
         deepEqual(
           ['old', 'recreated'].filter((name) => topics.select(name)),

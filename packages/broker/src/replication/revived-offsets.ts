@@ -1,7 +1,9 @@
+import type { Logger } from '@apogee/base'
 import type { TableRepairs } from '../persist/table-repairs.ts'
 import type { MetadataOwners } from './replica-owners.ts'
 
 type Owners = Pick<MetadataOwners, 'deleted' | 'deletedGroups' | 'offsets'> & {
+  log: Logger
   repairs: Pick<TableRepairs, 'has'>
 }
 
@@ -10,16 +12,23 @@ type Owners = Pick<MetadataOwners, 'deleted' | 'deletedGroups' | 'offsets'> & {
  * a recreated topic. Removes the offsets of deleted names that the replica's table, keyed by `topic@group`, lacks.
  */
 export function dropRevivedOffsets(
-  { deleted, deletedGroups, offsets, repairs }: Owners,
+  { deleted, deletedGroups, log, offsets, repairs }: Owners,
   ofReplica: ReadonlyMap<string, ReadonlyMap<number, number>>,
 ): void {
   if (!repairs.has('consumerOffset')) return
+  const isRevived = (group: string, topic: string, queueId: number): boolean =>
+    (deleted.endOf(topic) !== undefined || deletedGroups.offsetsDeletedMs(group) > 0) &&
+    ofReplica.get(`${topic}@${group}`)?.has(queueId) !== true
+  let count = 0
   const kept = [...offsets.all()].flatMap(({ group, offsets: own, topic }) => {
-    const wasDeleted =
-      deleted.endOf(topic) !== undefined || deletedGroups.offsetsDeletedMs(group) > 0
-    const theirs = ofReplica.get(`${topic}@${group}`)
-    const queues = own.entries().filter(([queueId]) => !wasDeleted || theirs?.has(queueId))
+    const queues = own.entries().filter(([queueId]) => !isRevived(group, topic, queueId))
+    count += own.size - queues.length
     return queues.length === 0 ? [] : [{ group, topic, offsets: queues }]
   })
+  if (count === 0) return
   offsets.replaceAll(kept, null)
+  log.warn(
+    { event: 'offsets_predate_deletion', count },
+    'While the offset table was repaired, offsets of deleted or recreated topics and groups that the replica lacks were removed',
+  )
 }

@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import type { SubscriptionGroupConfig, TopicConfig } from '@apogee/protocol'
 import type { TableRepairs } from '../persist/table-repairs.ts'
 import { offsetEntries } from '../persist/tables.ts'
@@ -12,6 +13,7 @@ import { dropRevivedOffsets } from './revived-offsets.ts'
 import type { FetchedTable, MasterTables } from './slave/master-tables.ts'
 
 export interface TailRecoveryOwners extends ReplicaOwners {
+  log: Logger
   schedule: ScheduleMessageService
   timers: TimerMessageService
   /** The slave's rows replace those of a table whose file was damaged. */

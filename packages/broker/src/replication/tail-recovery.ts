@@ -1,4 +1,3 @@
-import type { Logger } from '@apogee/base'
 import { type Env, sleep } from '@apogee/env'
 import { type PeerTrust, TailFetcher, type TailSource } from '@apogee/ha'
 import {
@@ -47,7 +46,6 @@ const TABLES_AGAIN_MS = 500
 export interface TailRecoveryDeps extends TailRecoveryOwners {
   env: Env
   trust: PeerTrust
-  log: Logger
   client: RemotingClient
   peers: PeerClient
   outer: BrokerOuterApi
