@@ -76,3 +76,16 @@ test('a retry must not be delivered after the TTL has passed', () => {
   deepEqual(rulesOf({ shortTtlMs: DELAY_MS, deliveries }, names), ['repeated'])
   deepEqual(rulesOf({ shortTtlMs: DELAY_MS, deliveries: [first] }, names), [])
 })
+
+test('a duplicate of the first delivery does not keep a retry with full properties from expiring', () => {
+  const names: Case = {
+    ...CASE,
+    handling: 'dead-letter-then-forward',
+    topic: 'ttl-before-retry',
+    size: 'properties-limit',
+  }
+  const history = { topics: ['a', 'b', 'c'], shortTtlMs: DELAY_MS, allowsDuplicates: true }
+  const retried = [first, { ...first, reconsumeTimes: 1 }]
+  deepEqual(rulesOf({ ...history, deliveries: [first, first] }, names), [])
+  deepEqual(rulesOf({ ...history, deliveries: retried }, names), ['lost', 'lost'])
+})

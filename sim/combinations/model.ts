@@ -195,7 +195,8 @@ function countBeforeExpiry(names: Case, name: string, history: History): number 
   if (topic.shortTtlAfter !== 'first-delivery' || isExempt) return Number.POSITIVE_INFINITY
   const deliveries = history.deliveries.filter(isOf({ name, stage: 0 }))
   // A retry with full properties may have no room for the place of its original, and then ages anew.
-  if (size.padded === 'properties' && deliveries.length > 1) return Number.POSITIVE_INFINITY
+  const wasRetried = deliveries.some(({ reconsumeTimes }) => reconsumeTimes > 0)
+  if (size.padded === 'properties' && wasRetried) return Number.POSITIVE_INFINITY
   const firstMs = deliveries[0]?.atMs ?? 0
   const expiryMs = Math.max(history.shortTtlMs ?? Number.POSITIVE_INFINITY, firstMs + SHORT_TTL_MS)
   // The broker checks the age when it reads, which is a moment before the handler runs.
@@ -266,7 +267,7 @@ function checkCounts(names: Case, expected: Expected, history: History): string[
 function checkContent(
   names: Case,
   expected: Expected,
-  { deliveries, sends, topics }: History,
+  { allowsDuplicates, deliveries, sends, topics }: History,
 ): string[] {
   const sent = sends.find(isOf({ name: expected.name, stage: 0 }))?.content
   if (sent === undefined) return [`unsent: ${describe(expected)} was never sent`]
@@ -279,7 +280,10 @@ function checkContent(
     topics[expected.stage]!.startsWith('%DLQ%')
   const lowestCount = Math.min(...all.map((one) => one.reconsumeTimes))
   return all.flatMap(({ content, reconsumeTimes, topic }) => {
-    const stage = expected.stage - (showsFirstTopic && reconsumeTimes > lowestCount ? 1 : 0)
+    // A second dead letter of the same message also has a higher count.
+    const isDuplicate = allowsDuplicates && topic === topics[expected.stage]
+    const isRetry = reconsumeTimes > lowestCount && !isDuplicate
+    const stage = expected.stage - (showsFirstTopic && isRetry ? 1 : 0)
     const wanted = { ...sent, ...sent.properties, topic: topics[stage] }
     const seen = { ...content, ...content.properties, topic }
     return fields.flatMap((field) => {
