@@ -86,9 +86,13 @@ class Session {
     decode: (bytes: Buffer) => Decoded<T>,
   ): Promise<T> {
     const { process } = this
+    const { interruption, overload } = process.scene.plan
+    const meetsStop = interruption === 'restart' && overload !== undefined
     for (const endMs = process.nowMs + WAIT_MAX_MS; ; await process.sleep(PAUSE_MS)) {
       const response = (await this.call(method, request)).read(decode)[0]!
-      if (!isTransient(response.status!)) return response
+      // An overload can delay a send until the master stops, which makes its topics read-only.
+      const isReadOnly = meetsStop && response.status!.code === Code.FORBIDDEN
+      if (!isTransient(response.status!) && !isReadOnly) return response
       if (process.nowMs > endMs) throw new Breach(`stuck: ${method}: ${response.status!.message}`)
       process.owner!.doubt()
     }
