@@ -188,6 +188,8 @@ export class History {
     const startMs = world.nowMs
     // Give the effects of the troubles time to end: calls of a slow disk, and news of connections that were cut.
     await world.pass(SETTLE_MS)
+    // A node that was restarting may still have found its disk full.
+    for (const node of world.nodes) this.bootIfDown(node)
     const operator = new Operator(world)
     const isDone = await world.until(() => operator.attend(), CONVERGE_MS)
     demand(isDone, 'it does not come to rest', operator.report())
