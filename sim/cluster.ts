@@ -52,6 +52,7 @@ export class Cluster extends ServerWorld {
   startConsumer: (place: number) => void = () => {}
   /** Size of the body of the next message that any producer sends; 0: the producer decides. */
   nextBodyBytes = 0
+  private smallestGoal = Number.POSITIVE_INFINITY
 
   constructor(
     plan: Servers,
@@ -175,8 +176,15 @@ export class Cluster extends ServerWorld {
 
   /** Asks the leader of a Raft group to change its members to `goal`. Does nothing when there is no leader. */
   changeMembers(goal: Readonly<Record<string, string>>): void {
-    if (Object.keys(goal).length > 0)
-      this.masters[0]?.broker?.services?.ha.raft?.node.reconfigure(goal)
+    const size = Object.keys(goal).length
+    if (size === 0) return
+    this.smallestGoal = Math.min(this.smallestGoal, size)
+    this.masters[0]?.broker?.services?.ha.raft?.node.reconfigure(goal)
+  }
+
+  /** The lowest number of voters that the Raft group may have had so far. */
+  get votersMin(): number {
+    return Math.min(this.brokers.length, this.smallestGoal)
   }
 
   /** True when all members of the Raft group are back. */

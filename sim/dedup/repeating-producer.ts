@@ -135,10 +135,10 @@ export class RepeatingProducer {
   }
 
   private checkDurable(response: Response): Response {
-    const { brokers } = this.cluster
+    const { brokers, votersMin } = this.cluster
     const offset = Number.parseInt(response.fields.get('msgId')!.slice(-16), 16)
     const ends = brokers.map(({ broker }) => broker?.services?.store.maxPhysicalOffset ?? Infinity)
-    if (ends.filter((end) => end > offset).length > brokers.length / 2) return response
+    if (ends.filter((end) => end > offset).length > votersMin / 2) return response
     throw new Breach(`early: ${offset} was acknowledged while the logs ended at ${ends.join()}`)
   }
 
