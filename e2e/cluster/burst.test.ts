@@ -20,7 +20,9 @@ test('a new broker absorbs bursts of 10,000 asynchronous sends from Java [full]'
     topology: 'masters',
     masters: 1,
     usesProductDefaults: true,
-    conf: isTimingRun() ? {} : { waitTimeMillsInSendQueue: LONG_WAIT_MS },
+    conf: isTimingRun()
+      ? {}
+      : { waitTimeMillsInSendQueue: LONG_WAIT_MS, osPageCacheBusyTimeOutMills: LONG_WAIT_MS },
   })
   t.after(() => cluster.kill())
   await cluster.createTopic(BURST.topic, 4)
