@@ -137,7 +137,12 @@ impl Inbox<'_> {
             if started.elapsed() > WAIT_LIMIT {
                 return Err(format!("expected {count} deliveries, but got {}", sorted(&received, body)).into());
             }
-            for one in self.consumer.receive_with(&self.topic, &self.filter, 1, INVISIBLE_TIME).await? {
+            let batch = match self.consumer.receive_with(&self.topic, &self.filter, 1, INVISIBLE_TIME).await {
+                // The SDK's deadline equals its polling time, so on a busy machine an empty poll can end with a timeout.
+                Err(error) if format!("{error:?}").contains("Timeout expired") => continue,
+                result => result?,
+            };
+            for one in batch {
                 if handler(&one) {
                     self.consumer.ack(&one).await?;
                 }
