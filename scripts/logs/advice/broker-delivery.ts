@@ -51,8 +51,10 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
     'Use `apogee group reset-offset` to move the group to the timestamp. See [Starting position](../guide/starting-position.md#pop-and-grpc).',
   offsets_full:
     'Delete unused groups and their offsets with `apogee group delete GROUP -r true`, or raise `offsetsMax`.',
+  offsets_of_deleted_topic:
+    'Expected after `consumerOffset.json` was damaged or restored. The groups receive all messages of the new topic again. To avoid that, use `apogee group reset-offset`.',
   offsets_predate_deletion:
-    'No action is needed. The affected groups start at their configured position, as they do after any deletion of their offsets.',
+    'The named groups start at their configured position, which can be the end of the topic. If a group was consuming a recreated topic, check its position, and rewind it with `apogee group reset-offset`.',
   offsets_truncated:
     'Expected if the end of the commit log was lost, for example in a power failure with `ASYNC_FLUSH`. Otherwise check that the broker is using the correct store. See [Recovery](../operating/recovery.md#consumers-that-were-ahead-of-the-log).',
   pop_checkpoint_refused: STORE,

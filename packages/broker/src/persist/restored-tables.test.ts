@@ -137,6 +137,50 @@ test('a deletion stays when topics.json is restored without the log', async () =
   deepEqual(rejectedOf(master), [])
 })
 
+const OFFSETS = `${ROOT}/config/consumerOffset.json`
+const EARLIER_OFFSETS: Readonly<Record<string, (node: BrokerNode, before: Buffer) => void>> = {
+  restored: (node, before) => write(node, OFFSETS, before),
+  reverted: (node, before) => node.simHost.disk.overwrite(OFFSETS, before),
+  'replaced by its .bak file': (node, before) => {
+    node.simHost.disk.overwrite(`${OFFSETS}.bak`, before)
+    write(node, OFFSETS, Buffer.alloc(100))
+  },
+}
+
+for (const [how, putBack] of Object.entries(EARLIER_OFFSETS)) {
+  test(`offsets of a deleted topic skip no message of its successor when the table is ${how}`, async () => {
+    const site = await siteOf('single')
+    const { cluster } = site
+    const master = await site.start()
+    const topics = ['recreated', 'deleted', 'untouched']
+    master.services.groups.find('g')
+    for (const topic of topics) {
+      await cluster.createTopic(master, topic)
+      await cluster.fill(master, topic, 5)
+      await cluster.commit(master, 'g', topic, 4)
+    }
+    await cluster.pass(7000)
+    const before = read(master, OFFSETS)
+    for (const topic of ['recreated', 'deleted']) await cluster.deleteTopic(master, topic)
+    await cluster.createTopic(master, 'recreated')
+    await cluster.fill(master, 'recreated', 5)
+    await cluster.commit(master, 'g', 'recreated', 1)
+    await stop(site)
+    const offsets = (): number[] =>
+      topics.map((topic) => master.services.offsets.queryOffset('g', topic, 0))
+
+    putBack(master, before)
+    await site.start()
+    deepEqual(offsets(), [0, -1, 4])
+
+    // The next start must not rewind the group again.
+    await cluster.commit(master, 'g', 'recreated', 3)
+    await stop(site)
+    await site.start()
+    deepEqual(offsets(), [3, -1, 4])
+  })
+}
+
 test("a master keeps a restored table that its slave's newer one overrides", async () => {
   const { cluster, master } = await new ReplicaPair(86).start()
   const before = read(master, TOPICS)

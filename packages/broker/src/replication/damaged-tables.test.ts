@@ -76,14 +76,15 @@ for (const table of ['topics', 'subscriptionGroup', 'consumerOffset']) {
       await cluster.pass(12_000)
       await pair[role].stop()
       HARMS.reverted(pair[role], `${ROOT}/config/${table}.json`, before)
-      const dropped: unknown[] = []
-      const warn = ({ count, event }: { count?: number; event?: string }): void => {
-        if (event === 'offsets_predate_deletion') dropped.push(count)
+      const dropped: string[] = []
+      const warn = (line: { event?: string; group?: string; topic?: string }): void => {
+        if (line.event === 'offsets_predate_deletion') dropped.push(`${line.topic}@${line.group}`)
       }
       cluster.log = { ...cluster.log, warn }
       await pair[role].start()
       await cluster.pass(12_000)
-      deepEqual(dropped, table === 'consumerOffset' ? [3] : [])
+      const revived = ['orders@gone', 'recreated@g', 'recreated@gone']
+      deepEqual(dropped.sort(), table === 'consumerOffset' ? revived : [])
       for (const { groups, offsets, topics } of [master.services, slave.services]) {
         deepEqual(
           ['old', 'recreated'].filter((name) => topics.select(name)),

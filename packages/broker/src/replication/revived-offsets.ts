@@ -16,19 +16,18 @@ export function dropRevivedOffsets(
   ofReplica: ReadonlyMap<string, ReadonlyMap<number, number>>,
 ): void {
   if (!repairs.has('consumerOffset')) return
-  const isRevived = (group: string, topic: string, queueId: number): boolean =>
-    (deleted.endOf(topic) !== undefined || deletedGroups.offsetsDeletedMs(group) > 0) &&
-    ofReplica.get(`${topic}@${group}`)?.has(queueId) !== true
-  let count = 0
-  const kept = [...offsets.all()].flatMap(({ group, offsets: own, topic }) => {
-    const queues = own.entries().filter(([queueId]) => !isRevived(group, topic, queueId))
-    count += own.size - queues.length
-    return queues.length === 0 ? [] : [{ group, topic, offsets: queues }]
+  const revived = [...offsets.all()].flatMap(({ group, offsets: own, topic }) => {
+    if (deleted.endOf(topic) === undefined && deletedGroups.offsetsDeletedMs(group) === 0) return []
+    const theirs = ofReplica.get(`${topic}@${group}`)
+    const kept = own.entries().filter(([queueId]) => theirs?.has(queueId) === true)
+    return kept.length === own.size ? [] : [{ group, topic, kept, count: own.size - kept.length }]
   })
-  if (count === 0) return
-  offsets.replaceAll(kept, null)
-  log.warn(
-    { event: 'offsets_predate_deletion', count },
-    'While the offset table was repaired, offsets of deleted or recreated topics and groups that the replica lacks were removed',
-  )
+  for (const { count, group, kept, topic } of revived) {
+    offsets.removeTable(topic, group)
+    if (kept.length > 0) offsets.merge([{ group, topic, offsets: kept }])
+    log.warn(
+      { event: 'offsets_predate_deletion', group, topic, count },
+      'While the offset table was repaired, offsets of a deleted or recreated topic or group that the replica lacks were removed',
+    )
+  }
 }

@@ -44,7 +44,11 @@ export class GroupChanges implements MasterService {
     let isChanged = false
     for (const { fence, position } of fenceLog.unapplied) {
       if (fence.kind !== 'delete-topics') continue
-      const topics = fence.topics.filter((topic) => deleted.voidsBelow(topic) < position)
+      const topics: string[] = []
+      for (const topic of fence.topics) {
+        if (deleted.voidsBelow(topic) < position) topics.push(topic)
+        else this.discardOffsets(topic)
+      }
       if (topics.length === 0) continue
       log.info(
         { event: 'topic_deletion_repeated', topics, position },
@@ -91,6 +95,31 @@ export class GroupChanges implements MasterService {
     const appended = this.deps.fenceLog.append(fence)
     if ('position' in appended) this.apply(fence, appended.position)
     return appended
+  }
+
+  /**
+   * For a deletion that only the offset table lacks. If the topic was recreated, its groups are rewound: without an offset,
+   * a group that consumes the new topic could start at its end.
+   */
+  private discardOffsets(topic: string): void {
+    const { log, offsets, topics } = this.deps
+    if (topics.select(topic) === undefined) {
+      offsets.cleanOffsetByTopic(topic)
+      return
+    }
+    const groups = offsets.whichGroupByTopic(topic)
+    if (groups.length === 0) return
+    const entries = groups.flatMap((group) => offsets.entryOf(group, topic))
+    offsets.merge(
+      entries.map((entry) => ({
+        ...entry,
+        offsets: [...entry.offsets].map(([queueId]) => [queueId, 0] as const),
+      })),
+    )
+    log.warn(
+      { event: 'offsets_of_deleted_topic', topic, groups },
+      'The offset table is older than the deletion of a topic that was recreated; its groups restart at the first message',
+    )
   }
 
   private apply(fence: ResetFence | DeleteFence, position: number): void {
