@@ -52,7 +52,6 @@ export class Cluster extends ServerWorld {
   startConsumer: (place: number) => void = () => {}
   /** Size of the body of the next message that any producer sends; 0: the producer decides. */
   nextBodyBytes = 0
-  private smallestGoal = Number.POSITIVE_INFINITY
 
   constructor(
     plan: Servers,
@@ -176,15 +175,16 @@ export class Cluster extends ServerWorld {
 
   /** Asks the leader of a Raft group to change its members to `goal`. Does nothing when there is no leader. */
   changeMembers(goal: Readonly<Record<string, string>>): void {
-    const size = Object.keys(goal).length
-    if (size === 0) return
-    this.smallestGoal = Math.min(this.smallestGoal, size)
+    if (Object.keys(goal).length === 0) return
     this.masters[0]?.broker?.services?.ha.raft?.node.reconfigure(goal)
   }
 
-  /** The lowest number of voters that the Raft group may have had so far. */
+  /** The lowest number of voters in the configuration of any running member of the Raft group. */
   get votersMin(): number {
-    return Math.min(this.brokers.length, this.smallestGoal)
+    const sizes = this.members.map(({ broker }) => {
+      return broker?.services?.ha.raft?.node.membership.voters.length ?? 0
+    })
+    return Math.min(this.brokers.length, ...sizes.filter((size) => size > 0))
   }
 
   /** True when all members of the Raft group are back. */

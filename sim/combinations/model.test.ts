@@ -89,3 +89,22 @@ test('a duplicate of the first delivery does not keep a retry with full properti
   deepEqual(rulesOf({ ...history, deliveries: [first, first] }, names), [])
   deepEqual(rulesOf({ ...history, deliveries: retried }, names), ['lost', 'lost'])
 })
+
+test("only a duplicate of a dead letter may have a higher count and keep the dead letter's topic", () => {
+  const names: Case = { ...CASE, handling: 'dead-letter' }
+  const topics = ['a', '%DLQ%g']
+  const dead = { ...first, stage: 1, topic: '%DLQ%g', reconsumeTimes: 2 }
+  const hasWrongContent = (topic: string, allowsDuplicates: boolean): boolean => {
+    const deliveries = [first, dead, { ...dead, topic, reconsumeTimes: 3 }]
+    return rulesOf({ topics, deliveries, allowsDuplicates }, names).includes('content')
+  }
+  const seen = ['a', '%DLQ%g', 'other']
+  deepEqual(
+    seen.map((topic) => hasWrongContent(topic, false)),
+    [false, true, true],
+  )
+  deepEqual(
+    seen.map((topic) => hasWrongContent(topic, true)),
+    [false, false, true],
+  )
+})

@@ -1,9 +1,8 @@
 // The servers of one site. They share a network namespace, and have access control and enforced, verified TLS.
 import { equal } from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { getPriority } from 'node:os'
+import { getPriority, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { RequestCode, SITE_STATUS_KEY, type SiteStatus } from '@apogee/protocol'
@@ -109,9 +108,15 @@ export class DataCenter {
   async withPriority<T>(work: () => Promise<T>): Promise<T> {
     const set = (priority: number): void => {
       const running = [...this.brokers, this.namesrv].filter(({ isRunning }) => isRunning)
-      // On Linux, each thread has its own priority. A thread can end at any time, so failures are expected.
-      const threads = running.flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`))
-      spawnSync('renice', ['--priority', String(priority), '-p', ...threads])
+      // On Linux, each thread has its own priority.
+      for (const thread of running.flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`))) {
+        try {
+          setPriority(Number(thread), priority)
+        } catch (error) {
+          const hasEnded = (error as { info?: { code?: string } }).info?.code === 'ESRCH'
+          if (!hasEnded) throw error
+        }
+      }
     }
     set(HIGH_PRIORITY)
     return await work().finally(() => set(getPriority()))
