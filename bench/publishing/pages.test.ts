@@ -4,7 +4,6 @@ import { test } from 'node:test'
 import type { Sample, ScenarioResult } from '../report/result.ts'
 import { contention } from './contention.ts'
 import { everyday } from './everyday.ts'
-import { latencyChart } from './latency-chart.ts'
 import { outdatedPages } from './pages.ts'
 import { provenance } from './provenance.ts'
 import { readmeBlocks } from './readme.ts'
@@ -21,21 +20,19 @@ function sample(shape: string, changes: Record<string, number> = {}): Sample {
 
 const latency: ScenarioResult = {
   ...stored[0]!,
-  scenario: 'latency',
+  scenario: 'peer-latency',
   machine: { ...stored[0]!.machine, commit: 'abc', cores: 64 },
   samples: [
     sample('peak'),
     sample('fixed'),
     sample('fixed'),
     sample('fixed', { failed: 7, missing: 5 }),
-    sample('fixed x1.6', { rate: 160, p99Ms: 30 }),
   ],
   failed: ['apache'],
 }
 
 test('a scenario without a result renders nothing', () => {
   equal(sections([], APPLICATIONS), '')
-  equal(latencyChart([]), '')
   for (const [, text] of outdatedPages(ROOT, [latency])) doesNotMatch(text, /`send-async` \||NaN/)
 })
 
@@ -54,21 +51,15 @@ test('a table shows the losses of a single round, and a failed candidate', () =>
   match(text, /Apache RocketMQ \(run failed\)/)
 })
 
-test('the latency chart has a point for each rate, and marks those with losses', () => {
-  const chart = latencyChart([latency])
-  equal(chart.match(/<circle/g)?.length, 2)
-  equal(chart.match(/<circle.*class="page"/g)?.length, 1)
-})
-
 test('the method groups the scenarios by machine', () => {
   const text = provenance([latency, stored[0]!, { ...latency, scenario: 'grpc' }])
-  match(text, /\| `latency`, `grpc` \| [\d-]+ \| 64 cores/)
+  match(text, /\| `peer-latency`, `grpc` \| [\d-]+ \| 64 cores/)
 })
 
 test('the method names a run whose JVM was still compiling after the warm-up', () => {
   const text = (shape: string): string =>
     provenance([{ ...latency, samples: [sample(shape, { compilerCores: 0.3 })] }])
-  match(text('fixed'), /still compiling.*`latency` \(apogee\)/)
+  match(text('fixed'), /still compiling.*`peer-latency` \(apogee\)/)
   doesNotMatch(text('warm-up'), /still compiling/)
 })
 

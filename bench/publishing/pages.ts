@@ -2,7 +2,6 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ScenarioResult } from '../report/result.ts'
 import { chart } from './chart.ts'
-import { latencyChart } from './latency-chart.ts'
 import { fillBlocks } from './markdown.ts'
 import { readmeBlocks } from './readme.ts'
 import { goalBlocks, performanceBlocks } from './tables.ts'
@@ -15,7 +14,6 @@ const PAGES: Readonly<Record<string, Render>> = {
   'bench/goals.md': (results, text) => fillBlocks(text, goalBlocks(results)),
   'docs/operating/performance.md': (results, text) => fillBlocks(text, performanceBlocks(results)),
   'docs/operating/performance.svg': chart,
-  'docs/operating/latency.svg': latencyChart,
 }
 
 export const PAGE_PATHS: readonly string[] = Object.keys(PAGES)

@@ -1,4 +1,4 @@
-// The published scenarios, with their options for `npm run bench`. Together they take about two hours on two cores.
+// The published scenarios, with their options for `npm run bench`.
 
 const COMMON = '--rounds 5 --seconds 4'
 /** A round includes one retention check and two writes of the offset table. */
@@ -7,29 +7,20 @@ const JAVA = '--rounds 3 --seconds 10 --warmup 10 --jvm-warmup 30'
 const EVERYDAY = `${JAVA} --rounds 2 --warmup 25 --jvm-warmup 25`
 
 const PLAN: Readonly<Record<string, string>> = {
-  latency: `${JAVA} --jvm-warmup 40`,
-  // At DLedger's rate, a log file takes longer to fill.
-  'raft-latency': `${JAVA} --seconds 15 --jvm-warmup 40`,
   everyday: EVERYDAY,
   'everyday-raft': EVERYDAY,
   'everyday-grpc': EVERYDAY,
   'peer-latency': JAVA,
-  grpc: `${JAVA} --jvm-warmup 40`,
-  transactions: JAVA,
-  timers: JAVA,
   // Together, the rounds on many queues include one checkpoint.
   queues: `${JAVA} --seconds 12`,
   // It needs root. A longer round would outlast the backup and the catch-up.
   contention: '--rounds 3 --seconds 5',
-  production: '--ceilings --warmup 30',
-  'send-async': '--ceilings --candidates apogee,apache,nats --jvm-warmup 120',
+  production: '--warmup 30',
+  'send-async': '--candidates apogee,apache,nats --jvm-warmup 120',
   'send-sync': '--candidates apogee,apache,nats --shapes 1x64 --seconds 2 --jvm-warmup 120',
-  // DLedger needs minutes of warm-up, so only `production` includes it. A longer run would need more disk space.
-  'raft-writes':
-    '--ceilings --candidates apogee,nats --shapes 1x64,16x4,1x1024 --warmup 10 --seconds 2',
-  security: '--ceilings',
+  security: '',
   // A longer run would need more disk space.
-  batches: '--ceilings --warmup 10 --seconds 2',
+  batches: '--warmup 10 --seconds 2',
   backlog: '--seconds 1.5 --jvm-warmup 20 --rounds 3',
   proxy: '--shapes 1x64 --warmup 10 --jvm-warmup 60 --seconds 3',
   // Each round is one client.

@@ -17,10 +17,6 @@ interface Section {
   candidates?: Readonly<Record<string, string>>
 }
 
-const RATES = [
-  ['Peak, messages/s', 'perSecond', 'peak'],
-  ['Rate, messages/s', 'rate'],
-] as const
 /** These columns show the total of all rounds. */
 const LOSSES = [
   ['Failed', 'failed'],
@@ -31,31 +27,16 @@ export const APPLICATIONS: readonly Section[] = [
   {
     heading: 'End-to-end latency',
     text: `A Java producer sends at a fixed rate, and latency is the time from the intended send to the consumer's handler.
-Kafka's latency includes its producer's default \`linger.ms\` of 5 ms. Apogee's Raft group syncs to disk before it delivers, and Apache's does not.`,
-    workloads: [
-      ['Single master', 'latency', 'fixed'],
-      ['Raft group', 'raft-latency', 'fixed'],
-      ['Single server', 'peer-latency', 'fixed'],
-    ],
+Kafka's latency includes its producer's default \`linger.ms\` of 5 ms.`,
+    workloads: [['Single server', 'peer-latency', 'fixed']],
     columns: [
-      ...RATES,
+      ['Peak, messages/s', 'perSecond', 'peak'],
+      ['Rate, messages/s', 'rate'],
       ['p50, ms', 'p50Ms'],
       ['p99, ms', 'p99Ms'],
       ['p99.9, ms', 'p999Ms'],
       ...LOSSES,
     ],
-  },
-  {
-    heading: 'gRPC, transactions and timers',
-    text: `A Java application sends and consumes at a fixed rate. CPU time is per delivered message, and includes background work.
-The CPU time per message depends on the rate, so it is not comparable with that at peak throughput.
-For gRPC, Apache runs its proxy in the broker's process.`,
-    workloads: [
-      ['gRPC SDK', 'grpc', 'fixed'],
-      ['Transactions', 'transactions', 'fixed'],
-      ['Timers of 2 s', 'timers', 'fixed'],
-    ],
-    columns: [...RATES, ['Server CPU, µs', 'serverMicrosPerMessage'], ...LOSSES],
   },
   {
     heading: 'Many queues',

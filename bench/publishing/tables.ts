@@ -1,9 +1,7 @@
 // The generated blocks of the performance page, the goals page and the READMEs.
 import type { ScenarioResult } from '../report/result.ts'
-import { ceilings } from './ceilings.ts'
 import { contention } from './contention.ts'
 import { everyday } from './everyday.ts'
-import { latencyChart } from './latency-chart.ts'
 import { rounded, table, withSpread } from './markdown.ts'
 import { provenance } from './provenance.ts'
 import { type Figure, figureOf, hasFailed, hasResult, type Source, samplesOf } from './results.ts'
@@ -13,7 +11,6 @@ import {
   PRODUCTION,
   PRODUCTS,
   productNames,
-  REPLICAS,
   SINGLE,
   STABLE,
   WORKLOADS,
@@ -28,11 +25,6 @@ const COSTS: readonly Workload[] = [
     en: 'Production: CPU per message, µs',
     source: ['production', '4x16', 'cpuMicrosPerMessage'],
     candidates: PRODUCTION,
-  },
-  {
-    en: 'Three replicas, 1x64: CPU per message, µs',
-    source: ['raft-writes', '1x64', 'cpuMicrosPerMessage'],
-    candidates: REPLICAS,
   },
   {
     en: 'Single server, 1x64: CPU per message, µs',
@@ -138,13 +130,12 @@ function goals(results: Results): string {
 }
 
 export function goalBlocks(results: Results): Record<string, string> {
-  return { goals: goals(results), ceilings: ceilings(results) }
+  return { goals: goals(results) }
 }
 
 export function performanceBlocks(results: Results): Record<string, string> {
   return {
     chart: '![Throughput by workload; the tables below have the same figures](performance.svg)',
-    'latency-chart': latencyChart(results) === '' ? '' : '![Latency by send rate](latency.svg)',
     machine: provenance(results),
     applications: sections(results, APPLICATIONS),
     contention: contention(results),

@@ -21,12 +21,7 @@ export interface Workload {
 }
 
 export const SINGLE: Workload['candidates'] = { apogee: 'apogee', apache: 'apache', nats: 'nats' }
-export const REPLICAS: Workload['candidates'] = {
-  apogee: 'apogee',
-  nats: 'nats',
-  natsSync: 'nats-sync',
-}
-export const PRODUCTION: Workload['candidates'] = { ...REPLICAS, apache: 'apache' }
+export const PRODUCTION: Workload['candidates'] = { ...SINGLE, natsSync: 'nats-sync' }
 export const STABLE = 'apogee, stable address'
 export const MEMORY: Workload = {
   en: 'Resident memory of a single server under load, MiB',
@@ -42,22 +37,6 @@ export const WORKLOADS: readonly Workload[] = [
     isHeadline: true,
     source: ['production', '4x16', 'consumedPerSecond'],
     candidates: PRODUCTION,
-  },
-  {
-    en: 'Three replicas, 1x64',
-    isHeadline: true,
-    source: ['raft-writes', '1x64', 'perSecond'],
-    candidates: REPLICAS,
-  },
-  {
-    en: 'Three replicas, 16x4',
-    source: ['raft-writes', '16x4', 'perSecond'],
-    candidates: REPLICAS,
-  },
-  {
-    en: 'Three replicas, 1x1024',
-    source: ['raft-writes', '1x1024', 'perSecond'],
-    candidates: REPLICAS,
   },
   {
     en: 'Single server, 1x64',

@@ -12,7 +12,7 @@ const VALUES = {
   p999Ms: { title: 'end-to-end p99.9', unit: 'ms' },
   serverMicrosPerMessage: { title: 'server CPU per message', unit: 'µs' },
 }
-/** The chart omits rates above this share of a product's own peak. */
+/** Rates above this share of a product's own peak are not measured. */
 const PEAK_SHARE_MAX = 0.85
 
 interface Comparison extends Setup {
@@ -24,7 +24,7 @@ interface Comparison extends Setup {
   values: readonly (keyof typeof VALUES)[]
   atLeast: number
   aim: number
-  /** Further rates for the chart, as multiples of the common rate. */
+  /** Further rates, as multiples of the common rate. */
   multiples?: readonly number[]
 }
 
