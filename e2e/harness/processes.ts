@@ -46,9 +46,12 @@ let cleanupInstalled = false
 function installCleanup(): void {
   if (cleanupInstalled) return
   cleanupInstalled = true
-  process.on('exit', () => {
+  process.on('exit', (code) => {
     for (const running of live) running.kill()
-    if (process.env['E2E_KEEP'] === undefined) {
+    // The cause of a failure is often only in a server's log.
+    if (code === 1 && process.env['NODE_TEST_CONTEXT'] !== undefined && folders.size > 0) {
+      console.error(`The stores and logs of this file are kept in ${[...folders].join(' ')}`)
+    } else if (process.env['E2E_KEEP'] === undefined) {
       for (const folder of folders) rmSync(folder, { recursive: true, force: true })
     }
   })
@@ -250,7 +253,7 @@ export async function mustRun(options: CommandOptions): Promise<string> {
   return result.stdout
 }
 
-/** A folder that is removed when this process ends (unless E2E_KEEP is set). */
+/** A folder that is removed when this process ends (unless a test has failed, or E2E_KEEP is set). */
 export function temporaryFolder(name: string): string {
   installCleanup()
   const folder = mkdtempSync(join(tmpdir(), `e2e-${name}-`))
