@@ -75,8 +75,11 @@ export function startServer(...words: string[]): Promise<ApogeeProcess> {
   const dir = temporaryFolder('browser')
   const ports = ['--port', '0', '--namesrv-port', '0', '--http-port', '0']
   const rest = ['--set', 'grpcServerPort=-1', '--store', dir, ...words]
-  // By default, a send that has waited 200 ms on a busy machine is refused with SYSTEM_BUSY.
-  const limits = ['--set', `waitTimeMillsInSendQueue=${WAIT_MS}`]
+  // By default, a send that waits for its turn or for the disk of a busy machine is refused with SYSTEM_BUSY.
+  const limits = ['waitTimeMillsInSendQueue', 'osPageCacheBusyTimeOutMills'].flatMap((name) => [
+    '--set',
+    `${name}=${WAIT_MS}`,
+  ])
   return startApogeeProcess('start', [...ports, ...limits, ...rest], dir)
 }
 

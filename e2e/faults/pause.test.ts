@@ -17,6 +17,8 @@ const LONG_PAUSE_MS = 10_000
 const SHORT_PAUSES = 10
 const RECOVER_MS_MAX = 5000
 const WAIT_MS = 60_000
+/** The default, which each long pause exceeds. */
+const CONF = { osPageCacheBusyTimeOutMills: 1000 }
 
 async function pause(pid: number, ms: number): Promise<void> {
   process.kill(pid, 'SIGSTOP')
@@ -80,7 +82,7 @@ describe('pauses', { concurrency: !isTimingRun() }, () => {
 
   for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH']) {
     test(`${flushDiskType}: after ${LONG_PAUSE_MS} ms of SIGSTOP the same connections are served`, async () => {
-      const broker = await FaultBroker.prepare(temporaryFolder('pause'), { flushDiskType })
+      const broker = await FaultBroker.prepare(temporaryFolder('pause'), { ...CONF, flushDiskType })
       try {
         await pausesUnderLoad(broker)
       } finally {
@@ -89,7 +91,7 @@ describe('pauses', { concurrency: !isTimingRun() }, () => {
     })
 
     test(`${flushDiskType}: killed while it is stopped, it keeps what it promised`, async () => {
-      const broker = await FaultBroker.prepare(temporaryFolder('pause'), { flushDiskType })
+      const broker = await FaultBroker.prepare(temporaryFolder('pause'), { ...CONF, flushDiskType })
       try {
         await killWhilePaused(broker)
       } finally {

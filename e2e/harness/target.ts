@@ -2,6 +2,7 @@
 // servers, which proves the scenario, and against Apogee, which it then tests.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { isTimingRun } from '@apogee/base/testing'
 import { freePorts, type RunningProcess } from './processes.ts'
 import { waitForRoute } from './raw-client.ts'
 
@@ -86,6 +87,8 @@ export function commonBrokerConf(
     waitTimeMillsInSendQueue: 5000,
     waitTimeMillsInPullQueue: 10_000,
     waitTimeMillsInHeartbeatQueue: 31_000,
+    // By default, sends are also refused while a write takes longer than 1 s, and one-way sends are then dropped.
+    ...(isTimingRun() ? {} : { osPageCacheBusyTimeOutMills: 30_000 }),
     ...options.brokerConf,
   }
 }
