@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, notEqual, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { Admin } from '../admin.ts'
 import { BrokerOperations } from '../operations/broker-operations.ts'
 import { RaftOperations } from '../operations/raft-operations.ts'
 import { AdminWorld, BROKER_1, BROKER_2, CLUSTER, RAFT_PEERS } from '../testing/admin-world.ts'
@@ -250,6 +251,29 @@ test('broker lead changes nothing when a preferred master that runs would take o
   await rejects(world.run('broker lead', { brokerName: 'raft', id: 'n2' }), /n1 would take over/)
 })
 
+test("a transfer on the console's transport outlasts a stall of the leader, and restores preferredLeaderId", async (t) => {
+  const world = await AdminWorld.startRaft(9)
+  await world.pass(3_000)
+  const { brokers, raft } = new Admin(world.admin.transport.sparing(5_000))
+  const members = await world.settle(raft.members('raft'))
+  const { id } = members.find(({ role }) => role === 'follower')!
+  const setConfig = brokers.setConfig.bind(brokers)
+  const mocked = t.mock.method(BrokerOperations.prototype, 'setConfig')
+  mocked.mock.mockImplementationOnce(async (where, entries) => {
+    const answers = await setConfig(where, entries)
+    const leader = world.machineAt(where.brokerAddr!)
+    leader.pause()
+    world.admin.transport.clock.after(3_000, () => leader.resume())
+    return answers
+  })
+  await world.settle(raft.lead('raft', id))
+  const { results } = await world.settle(brokers.config({ brokerName: 'raft' }))
+  deepEqual(
+    results.map(({ value }) => value.get('preferredLeaderId')),
+    ['', '', ''],
+  )
+})
+
 test('broker lead restores preferredLeaderId after a lost response, and reports an election', async (t) => {
   const world = await AdminWorld.startRaft(9)
   await world.pass(3_000)
@@ -259,7 +283,8 @@ test('broker lead restores preferredLeaderId after a lost response, and reports 
   const members = await world.settle(admin.raft.members('raft'))
   const { id } = members.find(({ role }) => role === 'follower')!
   const setConfig = admin.brokers.setConfig.bind(admin.brokers)
-  t.mock.method(admin.brokers, 'setConfig').mock.mockImplementationOnce(async (where, entries) => {
+  const mocked = t.mock.method(BrokerOperations.prototype, 'setConfig')
+  mocked.mock.mockImplementationOnce(async (where, entries) => {
     await setConfig(where, entries)
     throw new Error('the response was lost')
   })

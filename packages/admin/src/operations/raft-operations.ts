@@ -3,7 +3,7 @@ import { ApogeeRequestCode } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
 import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
-import type { BrokerOperations } from './broker-operations.ts'
+import { BrokerOperations } from './broker-operations.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
 import { leastStale, type StaleMember } from './raft-loss.ts'
 import { peersText, type RaftMember, raftMembers, witnessStates } from './raft-peers.ts'
@@ -196,12 +196,14 @@ export class RaftOperations {
     if (first !== undefined && first !== id) throw takesOverAgain(brokerName, id, first, preferred)
     const where = { brokerAddr: target.address }
     const before = configOf(said.get('raftLeader'))?.get(PREFERRED) ?? ''
+    // A transport that takes a stalled leader for hung would not even send the request that restores the setting.
+    const brokers = new BrokerOperations(this.transport.patient(), this.cluster)
     try {
       // A request that times out can still take effect.
-      await this.brokers.setConfig(where, new Map([[PREFERRED, id]]))
-      await this.untilLed(target, id)
+      await brokers.setConfig(where, new Map([[PREFERRED, id]]))
+      await this.untilLed(brokers, target, id)
     } finally {
-      await this.brokers.setConfig(where, new Map([[PREFERRED, before]]), true)
+      await brokers.setConfig(where, new Map([[PREFERRED, before]]), true)
     }
   }
 
@@ -244,11 +246,15 @@ export class RaftOperations {
     throw new AdminError(AdminErrorCode.REFUSED, message, { hint: 'repair or enlarge its disk' })
   }
 
-  private async untilLed({ address, brokerName }: BrokerTarget, id: string): Promise<void> {
+  private async untilLed(
+    brokers: BrokerOperations,
+    { address, brokerName }: BrokerTarget,
+    id: string,
+  ): Promise<void> {
     const { clock } = this.transport
     const endMs = clock.monotonicMs() + LEAD_MS
     for (;;) {
-      const { results } = await this.brokers.status({ brokerAddr: address })
+      const { results } = await brokers.status({ brokerAddr: address })
       if (results[0]?.value.get('raftLeader') === id) return
       if (clock.monotonicMs() > endMs) {
         const message = `the leadership transfer to ${brokerLabel(brokerName, 0, id)} timed out after ${LEAD_MS / 1000} s`

@@ -284,6 +284,11 @@ export class AdminTransport {
     return this.derived({ timeoutMs }, this.watch ?? new HangWatch(this.clock))
   }
 
+  /** @internal Undoes `sparing`: each request is sent, and has its whole timeout. */
+  patient(): AdminTransport {
+    return this.watch === null ? this : this.derived({}, null)
+  }
+
   /** @internal Returns a view of this transport that records missed brokers in a new, nested scope. */
   scoped(): AdminTransport & { readonly scope: OperationScope } {
     const scope = new OperationScope(this.scope)
