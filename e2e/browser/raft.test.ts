@@ -50,6 +50,26 @@ async function checkOutageNotices(member: string): Promise<void> {
   await phone.page.context().close()
 }
 
+test('a transfer that fails after the leader has changed shows its error', async () => {
+  const visitor = await Visitor.arrive(browser, `${scene.url}#/cluster`)
+  await visitor.logIn(ADMIN)
+  const first = await group.leader()
+  const second = group.nodes.find((node) => node !== first)!
+  const error = { code: 'ADMIN_TIMEOUT', message: 'preferredLeaderId was not restored' }
+  const moved = Promise.withResolvers<void>()
+  await visitor.page.route('**/api/raft.lead', async (route) => {
+    await route.fetch()
+    await moved.promise
+    await route.fulfill({ status: 504, json: { error } })
+  })
+  await visitor.press(`Make leader: broker-a/${second.name}`)
+  await visitor.press('Transfer leadership')
+  await visitor.sees(`Leadership moved from broker-a/${first.name} to broker-a/${second.name}.`)
+  moved.resolve()
+  await visitor.sees(error.message)
+  await visitor.page.context().close()
+})
+
 test('the picture follows a transfer of the leadership, and a failover', async () => {
   const visitor = await Visitor.arrive(browser, `${scene.url}#/cluster`, { usesKeyboard: true })
   await visitor.logIn(ADMIN)
@@ -64,8 +84,9 @@ test('the picture follows a transfer of the leadership, and a failover', async (
   await visitor.press(`Make leader: broker-a/${second.name}`)
   await visitor.sees('No acknowledged message is lost.')
   await visitor.press('Transfer leadership')
-  await visitor.sees(`Leadership moved from broker-a/${first.name} to broker-a/${second.name}.`)
+  // The confirmation disappears after a few seconds.
   await visitor.sees(`broker-a/${second.name} is the leader.`)
+  await visitor.sees(`Leadership moved from broker-a/${first.name} to broker-a/${second.name}.`)
   equal(await group.leader(), second)
   await second.kill()
   await nodeOf(await group.leader(), 'Leader')

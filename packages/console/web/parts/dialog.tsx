@@ -74,18 +74,25 @@ export function Change(props: ChangeProps) {
     problems?: readonly Problem[]
   }>({})
   const isBlocked = !isReady || outcome.isBusy === true || typed !== (confirm ?? '')
+  // A refresh of the page can remove the dialog before the change ends. A failure must still be shown.
+  const form = useRef<HTMLFormElement>(null)
+  const fail = (failure: { error: CallError } | { problems: readonly Problem[] }): void => {
+    const { message } = 'error' in failure ? failure.error : failure.problems[0]!
+    if (form.current === null) update({ toast: message })
+    else setOutcome(failure)
+  }
   const submit = async (close: () => void): Promise<void> => {
     if (isBlocked) return
     setOutcome({ isBusy: true })
     try {
       const { problems = [] } = (await run()) ?? {}
-      setOutcome({ problems })
-      if (problems.length > 0) return
+      if (problems.length > 0) return fail({ problems })
+      setOutcome({})
       close()
       if (next !== undefined) location.hash = next
       update({ changes: state.changes + 1, toast: done })
     } catch (error) {
-      setOutcome({ error: callError(error) })
+      fail({ error: callError(error) })
     }
   }
   const onSubmit = (event: Event, close: () => void): void => {
@@ -95,7 +102,7 @@ export function Change(props: ChangeProps) {
   return (
     <Dialog title={props.title} onClose={props.onClose}>
       {(close) => (
-        <form onSubmit={(event) => onSubmit(event, close)} aria-busy={outcome.isBusy}>
+        <form ref={form} onSubmit={(event) => onSubmit(event, close)} aria-busy={outcome.isBusy}>
           {children}
           {confirm !== undefined && (
             <Input
