@@ -11,6 +11,7 @@ import { excerpt } from './ci/report.ts'
 import { schedule } from './ci/schedule.ts'
 import { affectedSections, environmentOf, sectionsOf } from './ci/sections.ts'
 import { contains, testsUsing } from './test/imports.ts'
+import { LONG_FILES, LONG_SUITES } from './test/long-tests.ts'
 import { filesOf, RUNS, type Run, variablesOf } from './test/runs.ts'
 import { SUITES, type Suite } from './test/suites.ts'
 
@@ -33,27 +34,31 @@ test('every file runs once in the release run, or with all its cases in the comp
   equal(new Set(release).size, release.length)
   for (const suite of SUITES) {
     deepEqual(variablesOf(suite, 'compatibility'), variablesOf(suite, 'full'))
-    if (suite.name === 'simulator') continue
     const { APOGEE_RELEASE, ...others } = variablesOf(suite, 'release')
     deepEqual(others, variablesOf(suite, 'full'))
     equal(APOGEE_RELEASE, suite.kind === 'e2e' ? '1' : undefined)
-    if (suite.kind === 'long') deepEqual(filesOf(suite, 'release'), filesOf(suite, 'full'))
     if (suite.kind !== 'e2e') continue
     for (const file of testsUsing(suite.files(), /isReleaseRun|APOGEE_RELEASE/)) {
-      ok(release.includes(file) && compatibility.includes(file), file)
+      const isLong = LONG_SUITES.includes(suite.name) || globSync(LONG_FILES).includes(file)
+      deepEqual([file, release.includes(file), compatibility.includes(file)], [file, !isLong, true])
     }
   }
 })
 
-test('simulations run their first seeds in the release run, and all in the compatibility run', () => {
-  const suite = SUITES.find(({ name }) => name === 'simulator')!
-  deepEqual(filesOf(suite, 'compatibility'), filesOf(suite, 'full'))
-  equal(variablesOf(suite, 'release')['APOGEE_LONG'], undefined)
-  const release = allFiles('release')
-  deepEqual(
-    filesOf(suite, 'full').filter((file) => !release.includes(file)),
-    ['e2e/seeds/planted-bugs.test.ts', 'e2e/seeds/soak.test.ts'],
-  )
+test('every entry of the long tests exists, and the gate runs a part of each long suite', () => {
+  for (const pattern of LONG_FILES) {
+    const names = /\{(.*)\}/.exec(pattern)?.[1]?.split(',') ?? ['']
+    for (const one of names.map((name) => pattern.replace(/\{.*\}/, name)))
+      ok(globSync(one).length > 0, one)
+  }
+  const gate = allFiles('gate')
+  for (const name of LONG_SUITES) {
+    const files = filesOf(suiteNamed(name), 'compatibility')
+    ok(
+      files.some((file) => gate.includes(file)),
+      name,
+    )
+  }
 })
 
 test('a file that names an Apache server, an old client or an earlier release is in the compatibility run', () => {

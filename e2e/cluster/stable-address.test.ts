@@ -4,6 +4,7 @@
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isReleaseRun } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { isClientInRun } from '../harness/old-clients.ts'
@@ -95,9 +96,12 @@ test('clients continue when the leader hangs [full]', async (t) => {
   await failLeader(t, (leader) => leader.suspend(), exceptions)
 })
 
-test('SIGTERM of the leader fails no send [full]', async (t) => {
-  await failLeader(t, (leader) => leader.stop())
-})
+// The release run has planned stops in planned-stop.test.ts and leader-changes.test.ts.
+if (!isReleaseRun()) {
+  test('SIGTERM of the leader fails no send [full]', async (t) => {
+    await failLeader(t, (leader) => leader.stop())
+  })
+}
 
 async function failLeaderWithWitness(
   t: TestContext,

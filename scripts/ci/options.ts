@@ -6,8 +6,8 @@ import { isResumable } from './passed.ts'
 export const USAGE = `.ci/run [RUN] [OPTION...] [SECTION...]
 
 Without RUN, the gate runs.
-  --release        the tests that need only this checkout's servers and current clients; never resumes
-  --compatibility  the tests that need Apache's servers, old clients, earlier releases or containers; long simulations
+  --release        30 minutes of tests with this checkout's servers and current clients; never resumes
+  --compatibility  the tests that need Apache's servers, old clients, earlier releases or containers; long tests
   --full           both: every suite, with fixed seeds and no bounds on time or memory
   --timing         the tests that have such bounds, one at a time; needs an idle machine
   --explore        the randomized tests and the simulators, with new seeds

@@ -60,14 +60,13 @@ function npmSection(name: string, args: readonly string[]): Section {
 function suiteSection(suite: Suite, run: Run): Section {
   const script = suite.name === 'test' ? ['test'] : ['run', `test:${suite.name}`]
   const plain = npmSection(suite.name, [...script, '--', '--run', run])
-  const isBackground =
-    suite.name === 'simulator' && ['full', 'release', 'compatibility'].includes(run)
+  const isBackground = suite.name === 'simulator' && (run === 'full' || run === 'compatibility')
   return {
     name: suite.name,
     command: suite.needsRoot === true ? asRoot(plain.command) : plain.command,
     limitMinutes: isBackground ? BACKGROUND_LIMIT_MINUTES : LIMIT_MINUTES,
     isBackground,
-    isExclusive: suite.isExclusive === true && run !== 'release',
+    isExclusive: suite.isExclusive === true,
     startsServers: suite.kind === 'e2e',
   }
 }

@@ -1,8 +1,8 @@
 // The kinds of run, and the files that each takes from a suite. CONTRIBUTING.md describes them.
 import { globSync } from 'node:fs'
 import { testsUsing } from './imports.ts'
+import { LONG_FILES, LONG_SUITES } from './long-tests.ts'
 import type { Suite } from './suites.ts'
-import { longRealTimeTests } from './unit-tests.ts'
 
 export const RUNS = ['gate', 'release', 'compatibility', 'full', 'timing', 'explore'] as const
 export type Run = (typeof RUNS)[number]
@@ -14,7 +14,7 @@ const OMITS_CASES = /^import \{[^}]*\bisReleaseRun\b[^}]*\} from '@apogee\/base\
 
 /**
  * The files that need Apache's servers, an old client, an earlier release or a container. A file that uses
- * `isReleaseRun` is in both runs, whether or not it is listed.
+ * `isReleaseRun` is in both runs, whether or not it is listed here, unless it is a long test.
  */
 const COMPATIBILITY = [
   'e2e/{bridges,containers,differential,exchange,migration}/*.test.ts',
@@ -27,7 +27,7 @@ const COMPATIBILITY = [
 ]
 
 export function filesOf(suite: Suite, run: Run): string[] {
-  if (hasGateForm(suite, run) && suite.kind !== 'unit') {
+  if (run === 'gate' && suite.kind !== 'unit') {
     return suite.gateFile === undefined ? [] : globSync(suite.gateFile).sort()
   }
   const files = suite.files().sort()
@@ -37,20 +37,12 @@ export function filesOf(suite: Suite, run: Run): string[] {
   return files
 }
 
-/** Simulations are deterministic, so their long form runs once, in the compatibility run. */
-function hasGateForm(suite: Suite, run: Run): boolean {
-  return run === 'gate' || (run === 'release' && suite.name === 'simulator')
-}
-
 function divide(suite: Suite, files: string[]): Record<'release' | 'compatibility', string[]> {
-  if (suite.name === 'simulator') return { release: [], compatibility: files }
-  if (suite.kind === 'long') return { release: files, compatibility: [] }
-  if (suite.kind === 'unit') {
-    const inLongForm = longRealTimeTests()
-    return { release: files.filter((file) => !inLongForm.includes(file)), compatibility: [] }
-  }
-  const listed = globSync(COMPATIBILITY)
-  const mixed = testsUsing(files, OMITS_CASES)
+  if (LONG_SUITES.includes(suite.name)) return { release: [], compatibility: files }
+  if (suite.kind === 'unit') return { release: files, compatibility: [] }
+  const long = globSync(LONG_FILES)
+  const listed = [...globSync(COMPATIBILITY), ...long]
+  const mixed = testsUsing(files, OMITS_CASES).filter((file) => !long.includes(file))
   return {
     release: files.filter((file) => mixed.includes(file) || !listed.includes(file)),
     compatibility: files.filter((file) => mixed.includes(file) || listed.includes(file)),
@@ -59,7 +51,7 @@ function divide(suite: Suite, files: string[]): Record<'release' | 'compatibilit
 
 /** Returns the environment variables that tell the tests of a suite about the run. */
 export function variablesOf(suite: Suite, run: Run): Record<string, string> {
-  if (hasGateForm(suite, run)) return {}
+  if (run === 'gate') return {}
   return {
     APOGEE_FULL: '1',
     ...(run === 'release' && suite.kind === 'e2e' ? { APOGEE_RELEASE: '1' } : {}),
