@@ -87,7 +87,8 @@ class Session {
   ): Promise<T> {
     const { process } = this
     const { interruption, overload } = process.scene.plan
-    const meetsStop = method === 'SendMessage' && interruption === 'restart' && overload !== undefined
+    const meetsStop =
+      method === 'SendMessage' && interruption === 'restart' && overload !== undefined
     for (const endMs = process.nowMs + WAIT_MAX_MS; ; await process.sleep(PAUSE_MS)) {
       const response = (await this.call(method, request)).read(decode)[0]!
       // An overload can delay a send until the master stops, which makes its topics read-only.
