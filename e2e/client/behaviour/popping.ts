@@ -198,12 +198,15 @@ async function received(context: BehaviourContext): Promise<void> {
   await producer.send({ topic, body: 'second', tag: 'red' })
   const [second] = await consumer.receive({ invisibleMs: 3_000 })
   equal(second?.body.toString(), 'second')
+  // The client counts from the response, so on a busy machine its deadline can follow the redelivery.
+  const expiresMs = performance.now() + 3_000
   // The second one is not acknowledged, and comes again while the first is still invisible.
   const [again] = await consumer.receive({ waitMs: 30_000 })
   deepEqual([again?.body.toString(), again?.reconsumeTimes], ['second', 1])
   await again!.ack()
   await first.extend(3_000)
   await first.ack()
+  await until('the deadline has passed', 10_000, () => performance.now() > expiresMs)
   await rejects(second.ack(), { code: ErrorCode.MESSAGE_EXPIRED })
   deepEqual(await consumer.receive({ waitMs: 9_000 }), [])
 }
