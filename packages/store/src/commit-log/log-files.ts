@@ -362,7 +362,8 @@ export class LogFiles {
       if (sync) file.syncNow()
       file.close()
     }
-    if (sync) this.disk.syncDirectory(this.folder)
+    // A killed process may have created the last file without syncing its name, and no later flush syncs the folder.
+    this.disk.syncDirectory(this.folder)
   }
 
   /** The asynchronous form of `truncateAt` with `sync`. */

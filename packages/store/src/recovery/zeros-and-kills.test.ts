@@ -86,6 +86,27 @@ test('after a mere kill a record that does not hold is damage, and those behind 
   }
 })
 
+test('a log file whose creation a kill has interrupted survives a later power cut', async () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const it = openNew(seed, { flushDiskType: 'ASYNC_FLUSH' })
+    const body = 'x'.repeat(3000)
+    it.sendAndWait({ body })
+    it.sendAndWait({ body })
+    await it.runFor(3000)
+    const second = `${ROOT}/commitlog/00000000000000008192`
+    it.send({ body })
+    it.runUntil(() => it.world.disk.exists(second))
+
+    const restarted = new TestStore(killed(it.world), { flushDiskType: 'ASYNC_FLUSH' })
+    restarted.store.open()
+    restarted.sendAndWait({ body: `${body}flushed` })
+    await restarted.runFor(3000)
+    const last = new TestStore(afterPowerCut(restarted.world))
+    last.store.open()
+    equal(last.bodies().at(-1), `${body}flushed`, `seed ${seed}`)
+  }
+})
+
 test('the abort file names the boot behind the process id; without it a power cut is possible', () => {
   const it = openNew(6, { processId: 4711 })
   const path = `${ROOT}/abort`
