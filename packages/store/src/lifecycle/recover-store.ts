@@ -155,7 +155,8 @@ export function recoverStore(
     beforeDrop: lowered.forIndex,
   })
   // A damaged last file may also have had records behind the checkpoint.
-  const mayBeShort = crashed && ofFiles.some(([, to]) => to >= (own?.dispatchedThrough ?? 0))
+  const isEndUnknown = crashed || own === null
+  const mayBeShort = isEndUnknown && ofFiles.some(([, to]) => to >= (own?.dispatchedThrough ?? 0))
   return {
     ...recovered,
     damaged: [...zeroed, ...recovered.damaged],

@@ -152,6 +152,23 @@ test('a store without replicas still refuses a truncated file, and changes nothi
   equal(it.world.disk.exists(pathOf(0)), false)
 })
 
+test('a truncated last file without a checkpoint opens only with replicas, which must provide the end', async () => {
+  const before = await filled()
+  await before.close()
+  const alone = new TestStore(killed(before.world))
+  truncate(alone.world.disk, 3, 1200)
+  alone.world.disk.remove(`${ROOT}/apogee.checkpoint`)
+  throws(() => alone.store.open(), { code: 'STORE_CONFIG_MISMATCH' })
+
+  const it = new TestStore(killed(alone.world), { replica: true })
+  const { end, endMissing } = it.store.open()
+  ok(endMissing)
+  ok(end > 3 * SIZE && end <= 3 * SIZE + 1200, `the log ends at ${end}`)
+  equal(it.events('log_file_truncated').length, 1)
+  const bodies = it.bodies()
+  deepEqual(bodies, BODIES.slice(0, bodies.length))
+})
+
 test('deleted oldest files are reported once, and the log then starts behind them', async () => {
   const before = await filled()
   await before.close()

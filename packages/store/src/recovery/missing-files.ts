@@ -154,6 +154,12 @@ function damagedFiles(
       damaged.push({ ...place, flaw: 'truncated', from })
     }
   }
+  // Without a checkpoint, nothing says where the last file's records have ended.
+  const lastSize = own === null ? (sizes.get(end) ?? 0) : 0
+  if (lastSize > 0 && lastSize < fileSize) {
+    const to = end + lastSize
+    damaged.push({ flaw: 'truncated', file: pathOf(end), start: end, from: to, to })
+  }
   return damaged
 }
 
