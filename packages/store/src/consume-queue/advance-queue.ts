@@ -9,7 +9,10 @@ import { beginAnew, bridge, isBeingWritten } from './queue-recovery.ts'
  */
 export function advanceQueue(queue: ConsumeQueue, offset: number, logOffset = -1): boolean {
   if (queue.deleted || offset <= queue.end) return true
-  if (queue.minOffset() < queue.end) {
+  const start = queue.context.savedStarts?.startOf(queue, offset) ?? offset
+  const isEmpty = queue.minOffset() === queue.end
+  if (isEmpty && queue.end < start && start < offset) beginAnew(queue, start)
+  if (!isEmpty || start < offset) {
     const isHole = logOffset >= 0 && offset - queue.end <= queue.context.options.holeUnitsMax
     if (isHole) bridge(queue, offset, logOffset - 1)
     queue.nextOffset = Math.max(queue.nextOffset, queue.end)

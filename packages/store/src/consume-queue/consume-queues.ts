@@ -27,6 +27,7 @@ import {
 import { QueueTable } from './queue-table.ts'
 import type { QueueUnit } from './queue-units.ts'
 import { rewindSums } from './rewind-sums.ts'
+import type { SavedStarts } from './saved-starts.ts'
 import type { SumsTable } from './sums-table.ts'
 import { TopicNames, topicFolders } from './topic-names.ts'
 
@@ -302,6 +303,7 @@ export class ConsumeQueues {
     context.recovering = true
     context.recoveringWhole = options.whole
     context.gapFound = false
+    if (context.savedStarts !== null) context.savedStarts.skippedRecords = 0
     context.doubts.clear()
     context.putAgain.clear()
     context.loadEnd = Number.MAX_SAFE_INTEGER
@@ -363,7 +365,14 @@ export class ConsumeQueues {
 
   /** Tells that a part of the log with this many bytes is missing, so a queue may lack as many units as fit into it. */
   allowGaps(bytes: number): void {
-    this.context.options.holeUnitsMax += Math.ceil(bytes / RECORD_MIN_SIZE)
+    const { options, savedStarts } = this.context
+    const records = Math.ceil(bytes / RECORD_MIN_SIZE)
+    options.holeUnitsMax += records
+    if (savedStarts !== null) savedStarts.skippedRecords += records
+  }
+
+  setSavedStarts(starts: SavedStarts | null): void {
+    this.context.savedStarts = starts
   }
 
   /** Whether a queue has the record at `physicalOffset` at this offset. Truncates no queue. Throws a DiskError. */

@@ -8,6 +8,7 @@ import { BlockCache, type BlockPlace } from './block-cache.ts'
 import { BLOCK_UNITS, fileName, UNIT_SIZE } from './layout.ts'
 import type { QueueSums } from './queue-sums.ts'
 import { QueueUnit } from './queue-units.ts'
+import type { SavedStarts } from './saved-starts.ts'
 import { SumsTable } from './sums-table.ts'
 import { UnitBuffers } from './unit-buffers.ts'
 
@@ -150,6 +151,8 @@ export class QueueContext<Queue = unknown> {
   /** Whether recovery dispatches the whole log and so rebuilds the queues, whatever is on disk. */
   recoveringWhole = false
   gapFound = false
+  /** Set during the recovery of a store whose replicas can repair its log. */
+  savedStarts: SavedStarts | null = null
   /** How often units were removed from a queue or replaced. */
   truncations = 0
   /** Coarse time in ticks of 100 ms, so that it fits into a small integer in each queue. */

@@ -142,7 +142,10 @@ function prepareInRecovery(
       queue.startAt(0)
     } else truncateQueue(queue, 0)
     bridge(queue, queueOffset, physicalOffset)
-  } else if (first || hole < 0 || hole > holeUnitsMax) startMidway(queue, queueOffset)
+  } else if (first) {
+    startMidway(queue, context.savedStarts?.startOf(queue, queueOffset) ?? queueOffset)
+    if (queue.end < queueOffset) bridge(queue, queueOffset, physicalOffset)
+  } else if (hole < 0 || hole > holeUnitsMax) startMidway(queue, queueOffset)
   else bridge(queue, queueOffset, physicalOffset)
   return true
 }

@@ -2,12 +2,13 @@ import type { ApogeeCheckpointValues } from '../checkpoint/apogee-checkpoint.ts'
 import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { checkFileSize } from '../consume-queue/check-file-size.ts'
 import type { QueueSums } from '../consume-queue/queue-sums.ts'
+import { type SavedStart, SavedStarts, savedStartOf } from '../consume-queue/saved-starts.ts'
 import type { RecoveryPlan } from '../recovery/plan-recovery.ts'
 import type { RecoveredLog } from '../recovery/recover-log.ts'
 import { endsDifferently, hasReturnedFiles } from './stale-files.ts'
 import { hasReplicas, type StoredParts } from './store-parts.ts'
 
-type QueueEnd = Pick<QueueSums, 'end' | 'lastPlace' | 'queueId' | 'topic'>
+type QueueEnd = Pick<QueueSums, 'end' | 'lastPlace'> & SavedStart
 
 interface LoadedSums {
   /** The given plan, or one that rebuilds all queues. */
@@ -34,9 +35,12 @@ export function loadSums(
   for (const sums of mayBeDeleted ? queues.sums.all() : []) {
     if (!deps.disk.exists(`${folder}/${sums.topic}`)) queues.sums.remove(sums)
   }
-  const ends = Array.from(queues.sums.all(), ({ end, lastPlace, queueId, topic }) => {
-    return { end, lastPlace, queueId, topic }
+  const ends = Array.from(queues.sums.all(), (sums) => {
+    const { end, lastPlace, queueId, topic } = sums
+    const start = savedStartOf(queues.sums, sums, files.minOffset)
+    return { end, lastPlace, queueId, start, topic }
   })
+  if (hasReplicas(options, deps)) queues.setSavedStarts(new SavedStarts(ends))
   const isStale =
     state === 'unrelated' ||
     hasReturnedFiles(parts, own, hasReplicas(options, deps)) ||
@@ -74,4 +78,5 @@ export function keepEnds(
     if (isDamaged && queues.queueOfRecord(topic, queueId, lastPlace) !== null)
       queues.advance(topic, queueId, end, lastPlace + 1)
   }
+  queues.setSavedStarts(null)
 }

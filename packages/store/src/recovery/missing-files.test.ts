@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { processKill, type SimDisk } from '@apogee/env/sim'
+import { removeTree } from '../folders.ts'
 import type { MessageStore } from '../message-store.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { killed, openNew, ROOT, TestStore, testOptions } from '../testing/store-fixture.ts'
@@ -168,6 +169,52 @@ test('a truncated last file without a checkpoint opens only with replicas, which
   const bodies = it.bodies()
   deepEqual(bodies, BODIES.slice(0, bodies.length))
 })
+
+/** Like `filled`, with three messages of the topic Q in each of these files. Retention has deleted the first file if `expires`. */
+async function withQuietQueue(files: readonly number[], expires: boolean): Promise<TestStore> {
+  const it = openNew(1)
+  const fileNow = (): number => Math.floor(it.store.maxPhysicalOffset / SIZE)
+  for (const file of [0, 1, 2, 3]) {
+    while (fileNow() < file) it.sendAndWait({ body: BODIES[0]! })
+    if (!files.includes(file)) continue
+    for (let i = 0; i < 3; i++) it.sendAndWait({ topic: 'Q', body: `${file}.${i}` })
+  }
+  await it.runFor(3000)
+  if (expires) {
+    await it.close()
+    it.world.disk.remove(pathOf(0))
+    const next = reopened(it, () => {})
+    next.store.repairFrom(NO_REPLICA)
+    await next.runFor(3000)
+    equal(next.store.minPhysicalOffset, SIZE)
+    return next
+  }
+  return it
+}
+
+for (const [title, files, expires] of [
+  ['all its messages', [2], false],
+  ['all its messages after retention', [0, 2], true],
+  ['its first messages after retention', [0, 2, 3], true],
+] as const) {
+  test(`readers of a rebuilt queue wait for the repair of ${title}`, async () => {
+    const before = await withQuietQueue(files, expires)
+    const replica = await withQuietQueue(files, expires)
+    const expected = before.bodies('Q')
+    const offset = before.store.minOffset('Q', 0)
+    await before.close()
+    const damage = (disk: SimDisk): void => {
+      disk.remove(pathOf(2))
+      removeTree(disk, `${ROOT}/consumequeue`)
+    }
+    const it = reopened(before, damage, { replica: true })
+    ok(it.store.minOffset('Q', 0) <= offset, 'the damaged messages count as expired')
+    connect(it, replica)
+    const { messages } = await it.getAwaited({ topic: 'Q', offset })
+    const bodies = messages.map(({ body }) => Buffer.from(body).toString())
+    deepEqual(bodies, expected)
+  })
+}
 
 test('deleted oldest files are reported once, and the log then starts behind them', async () => {
   const before = await filled()

@@ -1,0 +1,43 @@
+import type { QueueSums, SumsOwner } from './queue-sums.ts'
+
+interface QueueName {
+  readonly topic: string
+  readonly queueId: number
+}
+
+export interface SavedStart extends QueueName {
+  /** Retention has deleted all messages below this offset, and perhaps some above it. */
+  readonly start: number
+}
+
+export function savedStartOf(owner: SumsOwner, sums: QueueSums, logMin: number): number {
+  const inBlock = sums.firstBlockReaching(owner, logMin)
+  return inBlock > sums.checkedFrom ? inBlock : sums.start
+}
+
+/**
+ * Tells recovery where a queue starts whose first records may be in a damaged range of the log. If the queue started after
+ * them, readers would take them for expired and skip them, instead of waiting for the repair.
+ */
+export class SavedStarts {
+  /** The number of records that fit into the ranges that this recovery has skipped so far. */
+  skippedRecords = 0
+  private readonly starts: readonly SavedStart[]
+  private byQueue: Map<string, number> | null = null
+
+  constructor(starts: readonly SavedStart[]) {
+    this.starts = starts
+  }
+
+  /** Returns the offset at which a queue starts that has no intact record below `offset`. */
+  startOf(queue: QueueName, offset: number): number {
+    if (this.skippedRecords === 0) return offset
+    this.byQueue ??= new Map(this.starts.map((one) => [keyOf(one), one.start]))
+    const saved = this.byQueue.get(keyOf(queue)) ?? offset
+    return Math.min(offset, Math.max(saved, offset - this.skippedRecords))
+  }
+}
+
+function keyOf({ queueId, topic }: QueueName): string {
+  return `${topic}/${queueId}`
+}
