@@ -113,6 +113,7 @@ export class OperatorSequence {
     if (site.victim.refusal === null) {
       await trial.session.leader()
       if (site.topology === 'single') await this.checkInBetween(backedUp)
+      if (site.topology === 'pair') await this.keepReplicatedEdit()
       const hasTopic = this.kindOf('config') !== 'hide'
       for (let count = 0; sequence.sends && hasTopic && count < 2; count++) {
         const message = await this.send()
@@ -152,9 +153,7 @@ export class OperatorSequence {
     )
     if (!isRestored && kinds.some((kind) => kind === 'hide' || kind === 'restore')) return
     const ledger = structuredClone(isRestored ? backedUp : this.trial.ledger)
-    const group = `group ${COMMITTER}`
-    if (this.kindOf('config') === 'edit')
-      ledger.tables.set(group, ledger.tables.get(group)!.replace(EDIT.from, EDIT.to))
+    this.applyEdit(ledger)
     const found: Finding[] = []
     for (const { text } of changedEntries(ledger.tables, await readTables(session, ledger, victim)))
       found.push({ kind: 'state', member: victim.name, text })
@@ -162,6 +161,20 @@ export class OperatorSequence {
     const deps = { session, ledger, findings: found, popped: new Set<string>(), areGivenUp }
     await new Observer(deps, victim).readPlain()
     findings.push(...found.map((one) => ({ ...one, text: `in between, ${one.text}` })))
+  }
+
+  /** A slave copies an edit that its master has used, and then has a newer version than the file that is put back. */
+  private async keepReplicatedEdit(): Promise<void> {
+    if (this.kindOf('config') !== 'edit') return
+    const { ledger, session } = this.trial
+    const tables = await readTables(session, ledger, await session.leader())
+    if (tables.get(`group ${COMMITTER}`)?.includes(EDIT.to)) this.applyEdit(ledger)
+  }
+
+  private applyEdit({ tables }: Ledger): void {
+    if (this.kindOf('config') !== 'edit') return
+    const group = `group ${COMMITTER}`
+    tables.set(group, tables.get(group)!.replace(EDIT.from, EDIT.to))
   }
 
   /** Starts all members, and follows the remedy if the victim refuses a copy, or with `acceptsLoss`, a missing log. */
