@@ -52,7 +52,7 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   offsets_full:
     'Delete unused groups and their offsets with `apogee group delete GROUP -r true`, or raise `offsetsMax`.',
   offsets_of_deleted_topic:
-    'Expected after `consumerOffset.json` was damaged or restored. The groups receive all messages of the new topic again. To avoid that, use `apogee group reset-offset`.',
+    'Expected after `consumerOffset.json` was damaged, edited or restored, or a slave was promoted just after the topic was recreated. The group receives all messages of the new topic again. If the offsets in `before` were those of the new topic, return to them with `apogee group reset-offset`.',
   offsets_predate_deletion:
     'The named groups start at their configured position, which can be the end of the topic. If a group was consuming a recreated topic, check its position, and rewind it with `apogee group reset-offset`.',
   offsets_truncated:

@@ -170,8 +170,14 @@ for (const [how, putBack] of Object.entries(EARLIER_OFFSETS)) {
       topics.map((topic) => master.services.offsets.queryOffset('g', topic, 0))
 
     putBack(master, before)
+    const rewound: unknown[] = []
+    const warn = (line: { event?: string; group?: string; before?: unknown }): void => {
+      if (line.event === 'offsets_of_deleted_topic') rewound.push([line.group, line.before])
+    }
+    cluster.log = { ...cluster.log, warn }
     await site.start()
     deepEqual(offsets(), [0, -1, 4])
+    deepEqual(rewound, [['g', { 0: 4 }]])
 
     // The next start must not rewind the group again.
     await cluster.commit(master, 'g', 'recreated', 3)

@@ -108,18 +108,15 @@ export class GroupChanges implements MasterService {
       return
     }
     const groups = offsets.whichGroupByTopic(topic)
-    if (groups.length === 0) return
-    const entries = groups.flatMap((group) => offsets.entryOf(group, topic))
-    offsets.merge(
-      entries.map((entry) => ({
-        ...entry,
-        offsets: [...entry.offsets].map(([queueId]) => [queueId, 0] as const),
-      })),
-    )
-    log.warn(
-      { event: 'offsets_of_deleted_topic', topic, groups },
-      'The offset table is older than the deletion of a topic that was recreated; its groups restart at the first message',
-    )
+    for (const entry of groups.flatMap((group) => offsets.entryOf(group, topic))) {
+      const { group } = entry
+      const before = [...entry.offsets]
+      offsets.merge([{ group, topic, offsets: before.map(([queueId]) => [queueId, 0] as const) }])
+      log.warn(
+        { event: 'offsets_of_deleted_topic', topic, group, before: Object.fromEntries(before) },
+        'The offset table is older than the deletion of a topic that was recreated; a group restarts at its first message',
+      )
+    }
   }
 
   private apply(fence: ResetFence | DeleteFence, position: number): void {
