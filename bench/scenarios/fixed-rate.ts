@@ -96,7 +96,6 @@ const LATENCY = {
   shortRetention: true,
   products: ['apache', 'apogee'],
   values: ['p99Ms', 'p999Ms'],
-  multiples: [0.4, 1.6],
   atLeast: 0.7,
   aim: 0.3,
 } as const
@@ -108,7 +107,7 @@ const CPU = {
 } as const
 const COMPARISONS: readonly Comparison[] = [
   { ...LATENCY, name: 'latency', multiples: [0.4, 1.6, 2.4] },
-  { ...LATENCY, name: 'raft-latency', title: 'Java, Raft group', raft: true, multiples: [] },
+  { ...LATENCY, name: 'raft-latency', title: 'Java, Raft group', raft: true },
   {
     ...LATENCY,
     name: 'peer-latency',
