@@ -21,7 +21,7 @@ export const LONG_FILES: readonly string[] = [
   'e2e/cluster/{dedup,procedures,random}.test.ts',
   'e2e/cluster/network/standby.test.ts',
   'e2e/endurance/*.test.ts',
-  'e2e/frameworks/{java-integrations,java-pages,project-pages}.test.ts',
+  'e2e/frameworks/{java-integrations,java-pages,project-pages,quick-start}.test.ts',
   'e2e/hostile/hostile.test.ts',
   'e2e/integrity/{operator,sweep}.test.ts',
   'e2e/recipes/pages.test.ts',
