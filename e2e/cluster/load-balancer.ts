@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { isTimingRun } from '@apogee/base/testing'
 import { rootFolder } from '../harness/builds.ts'
 import { freePorts, mustRun, RunningProcess } from '../harness/processes.ts'
 import type { BrokerConf } from '../harness/target.ts'
@@ -18,8 +19,15 @@ const BLOCK = Object.values(PORTS)
 const portIn = (block: number, shipped: string): number => block + BLOCK.indexOf(shipped)
 const addressIn = (block: number, shipped: string): string => `127.0.0.1:${portIn(block, shipped)}`
 
+/**
+ * A member that shares its cores with all clients can stall for a second. The shipped checks then close its connections,
+ * as for a hung member. Only the timing run has an idle machine.
+ */
+const CHECK_TIMEOUT = isTimingRun() ? '' : '  timeout check 2s\n'
+
 function configurationOf(own: number, members: readonly number[]): string {
   return readFileSync(CONFIGURATION, 'utf8')
+    .replace(/^defaults\n/m, `$&${CHECK_TIMEOUT}`)
     .replaceAll(/^resolvers .*\n( .*\n)*| resolvers \w+/gm, '')
     .replaceAll(/bind :(\d+)/g, (_, port: string) => `bind ${addressIn(own, port)}`)
     .replaceAll(/broker-(\d):(\d+)/g, (_, index: string, port: string) => {
