@@ -48,12 +48,14 @@ public final class Positions {
         String topic = app.topic("orders");
         String time = app.sendOldAndNew(topic);
         app.read(topic, 2);
+        // The lowest client ID gets the queue. Apache's broker keeps a member for two minutes if its last heartbeat is late.
+        Inbox inbox = app.consumer("billing", topic).from(time);
         var monitor = app.pullConsumer("billing");
         app.observe("offset of a new group", monitor.fetchConsumeOffset(app.queue(topic), true));
         app.observe("maxOffset", monitor.maxOffset(app.queue(topic)));
         monitor.shutdown();
         // The monitor can still count as a member, and a rebalance can redeliver messages.
-        app.observe("received", new LinkedHashSet<>(app.consumer("billing", topic).from(time).start().await("new").bodies()));
+        app.observe("received", new LinkedHashSet<>(inbox.start().await("new").bodies()));
     }
 
     public static void litePullFromTimestamp(App app) throws Exception {

@@ -1,5 +1,5 @@
 //! The programs of the version matrix.
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::time::UNIX_EPOCH;
 
 use rocketmq::model::common::{FilterExpression, FilterType};
@@ -62,7 +62,13 @@ pub async fn transaction(app: &App) -> Outcome {
             _ => {}
         }
     }
-    app.observe("received", sorted(&app.receive("billing", &topic, 2).await?, body));
+    let inbox = app.inbox("billing", "concurrent", &topic).await?;
+    // Apache's broker delivers a message twice if a check commits it too.
+    let mut received = BTreeSet::new();
+    while received.len() < 2 {
+        received.extend(inbox.take(1, |_| true).await?.iter().map(body));
+    }
+    app.observe("received", Vec::from_iter(received).join(", "));
     Ok(())
 }
 
