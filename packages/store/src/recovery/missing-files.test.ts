@@ -170,7 +170,7 @@ test('a truncated last file without a checkpoint opens only with replicas, which
   deepEqual(bodies, BODIES.slice(0, bodies.length))
 })
 
-/** Like `filled`, with three messages of the topic Q in each of these files. Retention has deleted the first file if `expires`. */
+/** Like `filled`, with three messages of the topic Q in each of these files. With `expires`, the first file is gone. */
 async function withQuietQueue(files: readonly number[], expires: boolean): Promise<TestStore> {
   const it = openNew(1)
   const fileNow = (): number => Math.floor(it.store.maxPhysicalOffset / SIZE)
