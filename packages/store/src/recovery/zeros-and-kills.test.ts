@@ -95,9 +95,16 @@ test('a log file whose creation a kill has interrupted survives a later power cu
     await it.runFor(3000)
     const second = `${ROOT}/commitlog/00000000000000008192`
     it.send({ body })
-    it.runUntil(() => it.world.disk.exists(second))
+    await it.runFor(100)
 
     const restarted = new TestStore(killed(it.world), { flushDiskType: 'ASYNC_FLUSH' })
+    // The kill came after the sync of the empty file, and before that of its name.
+    const { disk } = restarted.world
+    disk.remove(second)
+    disk.syncDirectory(`${ROOT}/commitlog`)
+    const file = disk.open(second, { create: true, size: 8192 })
+    file.syncNow()
+    file.close()
     restarted.store.open()
     restarted.sendAndWait({ body: `${body}flushed` })
     await restarted.runFor(3000)
