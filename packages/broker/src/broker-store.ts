@@ -95,6 +95,7 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     clock,
     log,
     hasSlaves,
+    deletedEnd: (topic) => memory.deleted.endOf(topic),
     beforeLoss: (ranges) => missingLog.add(isSingle() ? ranges : []),
     ...raftHooks,
   })

@@ -80,6 +80,29 @@ test('a killed master that has lost its last file also recovers the messages beh
   await pair.stop()
 })
 
+for (const state of ['running', 'stopped'] as const) {
+  test(`repairing a file that a ${state} master has lost restores no message of a deleted topic`, async () => {
+    const pair = await new ReplicaPair(SEED + 5, FILES, FILES).start()
+    const { cluster, master, slave } = pair
+    for (const topic of ['recreated', 'deleted', 'last']) {
+      await cluster.createTopic(master, topic, 1)
+      for (const text of ['old 0', 'old 1']) await cluster.send(master, topic, text)
+      await cluster.deleteTopic(master, topic)
+    }
+    await cluster.createTopic(master, 'recreated', 1)
+    await cluster.send(master, 'recreated', 'new')
+    await fill(cluster, master)
+    if (state === 'stopped') await master.stop()
+    remove(master, 0)
+    if (state === 'stopped') await master.start()
+    await cluster.pass(11_000)
+    await assertHealed(cluster, [master, slave], TEXTS)
+    deepEqual(await cluster.allTexts(master, 'recreated'), ['new'])
+    equal(master.services.store.maxOffset('deleted', 0), 0)
+    await pair.stop()
+  })
+}
+
 test('a slave takes a file from another slave while the master is down', async () => {
   const pair = await filledPair(SEED + 2)
   const { cluster, slave } = pair

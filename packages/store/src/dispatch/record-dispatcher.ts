@@ -45,6 +45,8 @@ export class RecordDispatcher {
   onHole: (from: number, to: number) => void = () => {}
   /** False if the queues are known to be complete, so that a missing lite queue has expired. */
   createsLiteQueues = true
+  /** See StoreDeps. The queues remember a deletion only until the records before it are dispatched. */
+  deletedEnd: ((topic: string) => number | undefined) | undefined
   private readonly queues: ConsumeQueues
   private readonly index: IndexService | null
   /** The delay of level n stands at index n − 1, ms. */
@@ -88,8 +90,10 @@ export class RecordDispatcher {
     const { spans } = this
     scanProperties(buffer, view.propertiesStart, view.propertiesEnd, spans)
     if (mayHaveSkipped && hasQueue(view.sysFlag)) {
-      const queue = this.queueOf(buffer, view)
       const { physicalOffset, queueOffset, totalSize: size } = view
+      const topic = this.names.at(buffer, view.topicStart, view.topicEnd)
+      const isDeleted = physicalOffset < (this.deletedEnd?.(topic) ?? 0)
+      const queue = isDeleted ? null : this.queueOf(buffer, view)
       const tagsCode = queue === null ? 0 : this.codeOf(queue.topic, buffer, view)
       if (queue !== null) fillHole(queue, queueOffset, { physicalOffset, size, tagsCode })
     } else if (mayHaveSkipped && this.control !== null)

@@ -35,6 +35,8 @@ export interface StoreDeps extends LossDeps {
    * offset where they were.
    */
   consumedTo?: (topic: string, queueId: number) => number
+  /** Returns where the log ended when a topic was last deleted. A repair must not put earlier records into its queues. */
+  deletedEnd?: (topic: string) => number | undefined
   /** For a master: whether a slave may have a copy of the log; null if that is unknown. Asked when the store opens. */
   hasSlaves?: () => boolean | null
 }

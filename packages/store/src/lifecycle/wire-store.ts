@@ -84,6 +84,7 @@ export function wireStore(
 
   const indexed = options.indexEnabled ? index : null
   const dispatcher = new RecordDispatcher(queues, indexed, options.delayMs, deps.control)
+  dispatcher.deletedEnd = deps.deletedEnd
   const tailDispatcher = new TailDispatcher(tail, dispatcher, report.end, lastStoreTimestamp)
   const dispatched = (): number => tailDispatcher.dispatched
   const catchUp = new IndexCatchUp({ ...common, dispatcher, index, dispatched })
