@@ -23,6 +23,7 @@ import { OffsetQuorum } from './replication/raft/offset-quorum.ts'
 import { RaftMember } from './replication/raft/raft-member.ts'
 import type { RaftTables } from './replication/raft/raft-tables.ts'
 import { RecordCopies } from './replication/record-copies.ts'
+import { repairBeforeServing } from './replication/repair-before-serving.ts'
 import { roleOf } from './replication/roles.ts'
 import { SlaveService } from './replication/slave/slave-service.ts'
 import { TailRecovery, type TailRecoveryResult } from './replication/tail-recovery.ts'
@@ -42,7 +43,7 @@ export interface ReplicationServices {
  */
 export async function reconcileTables(
   base: BaseServices,
-  { crashed, endMissing, isOlder }: RecoveryReport,
+  { crashed, endMissing, isOlder, lacksQueueBounds }: RecoveryReport,
   { answer, env, log }: StartDeps,
 ): Promise<TailRecoveryResult> {
   const { config, files, identity, replicaState, slaveOffsets, store, timers, topics } = base
@@ -76,6 +77,8 @@ export async function reconcileTables(
     const deps = { ...base, answer, copies, env, log, flush, endMissing }
     result = await new TailRecovery(config, deps).run()
     if (result.truncation === null) await giveUpRepairs(base)
+    if (result.truncation === null && lacksQueueBounds)
+      await repairBeforeServing(config.values.haTakeBackTimeout, { ...deps, clock: env.clock })
     advanceToProgress(base, log)
     boundOffsets(base.offsets, store)
   } else adjustToSite(base, log)

@@ -29,6 +29,10 @@ export const BROKER_REPLICATION_ADVICE: Readonly<Record<string, string>> = {
     'Expected after a power failure, or with a restored or empty store. Make sure that the slaves are running: the master waits up to `haTakeBackTimeout` for them.',
   log_file_released_by_master:
     'Free disk space on this replica, and do not promote it until it has caught up. See [A disk is full](../operating/recovery.md#a-disk-is-full).',
+  log_repair_awaited:
+    'Make sure that the slaves are running. The master waits while the repair progresses, and otherwise up to `haTakeBackTimeout`.',
+  log_repair_incomplete:
+    'Start the slaves, and stop the producers until `apogee doctor` reports the repair. See [Damaged disks](../operating/damage.md#limits).',
   log_reseed:
     "No action needed: the broker was offline for longer than its master's retention period. The replica is incomplete until `apogee cluster replicas` shows that it has caught up.",
   queue_advance_failed: `${CHECK_DISK} Then restart the broker.`,

@@ -38,6 +38,8 @@ export interface ApogeeCheckpointValues {
   logEnd: number | null
   /** Damaged parts of the log below `dispatchedThrough`. Their messages are in no queue; see RepairQueue. */
   missing: readonly LogRange[]
+  /** The queues were built without their checksums, and `missing` is not repaired yet; see RecoveryReport. */
+  lacksQueueBounds?: true
   /** The sequence number that apogee.queues must have reached; see SumsFile. Absent when that file is not valid. */
   queueSums?: number
   /**
@@ -91,7 +93,9 @@ export class ApogeeCheckpoint {
     const { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing = [] } = best
     const sums = best.queueSums === undefined ? {} : { queueSums: best.queueSums }
     const files = best.files === undefined ? {} : { files: best.files }
-    return { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing, ...sums, ...files }
+    const bounds = best.lacksQueueBounds === true ? { lacksQueueBounds: true as const } : {}
+    const optional = { ...sums, ...files, ...bounds }
+    return { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing, ...optional }
   }
 
   /**

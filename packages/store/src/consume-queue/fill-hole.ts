@@ -21,7 +21,13 @@ export function fillHole(
   const isLast =
     queueOffset === queue.end ||
     (queueOffset > queue.end && queue.nextOffset === 0 && context.logMin > 0)
-  if (isLast) return queue.put(queueOffset, physicalOffset, size, tagsCode)
+  if (isLast) {
+    const isAsOpened = queue.openedEnd === queue.end
+    queue.put(queueOffset, physicalOffset, size, tagsCode)
+    // The record is not new, so saved consumer offsets may count it.
+    if (isAsOpened) queue.openedEnd = queue.end
+    return
+  }
   const missing = queue.minOffset() - queueOffset
   if (missing > 0 && missing <= context.options.holeUnitsMax && physicalOffset >= context.logMin) {
     extendBack(queue, queueOffset, physicalOffset)

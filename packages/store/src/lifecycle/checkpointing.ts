@@ -14,6 +14,8 @@ const DEFERRED_MAX = { checkpoints: 9, logBytes: 64 * 1024 * 1024, queues: 256 }
  * Syncs the derived data, then writes the two checkpoints. In this order a checkpoint never claims more than is on disk.
  */
 export class Checkpointing {
+  /** See RecoveryReport. It is saved until the log is repaired. */
+  lacksQueueBounds = false
   private readonly stored: StoredParts
   private readonly log: CommitLog
   private readonly tailDispatcher: TailDispatcher
@@ -166,6 +168,7 @@ export class Checkpointing {
       indexedThrough: index.syncedThrough,
       logEnd,
       missing: this.missing,
+      ...(this.lacksQueueBounds && this.missing.length > 0 && { lacksQueueBounds: true }),
       ...(sumsFile.sequence > 0 ? { queueSums: sumsFile.sequence } : {}),
       files: {
         start: this.logStart(),

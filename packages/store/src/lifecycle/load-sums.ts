@@ -17,6 +17,8 @@ interface LoadedSums {
   isStale: boolean
   /** The saved ends of the queues. */
   ends: QueueEnd[]
+  /** False if the checksums are missing or unusable. */
+  areLoaded: boolean
 }
 
 /** Loads the checksums of the queues as they were at the start of the plan. Throws STORE_CONFIG_MISMATCH or a DiskError. */
@@ -63,7 +65,7 @@ export function loadSums(
     damage.found({ kind: 'queue', file })
     damage.repaired({ kind: 'queue', file })
   }
-  return { plan, isStale, ends }
+  return { plan, isStale, ends, areLoaded: state === 'loaded' }
 }
 
 /** Keeps the offsets in use that recovery has not found, because their records are damaged. Throws a DiskError. */

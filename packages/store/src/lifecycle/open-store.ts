@@ -44,6 +44,7 @@ export function openStore(
       crashed,
       endMissing,
       isOlder: isOlder || (crashed && absent !== null),
+      lacksQueueBounds: recovered.lacksQueueBounds,
       from,
       end,
       records,

@@ -14,7 +14,7 @@ import { keepTornTail } from '../repair/keep-damaged.ts'
 import { keepEnds, loadSums } from './load-sums.ts'
 import { LoweredCheckpoint } from './lowered-checkpoint.ts'
 import { indexFits } from './stale-files.ts'
-import type { StoredParts } from './store-parts.ts'
+import { hasReplicas, type StoredParts } from './store-parts.ts'
 
 /** The report of `open` about the recovery of the store. */
 export interface RecoveryReport {
@@ -27,6 +27,11 @@ export interface RecoveryReport {
   endMissing: boolean
   /** The log is older than its checkpoint, so new messages reuse queue offsets. */
   isOlder: boolean
+  /**
+   * The log has damage that replicas may repair, and no checksums say where the queues start and end. Until the repair, a
+   * queue may start too late or end too early.
+   */
+  lacksQueueBounds: boolean
   /** Log offset at which recovery began to read, and the end of the log. */
   from: number
   end: number
@@ -45,6 +50,7 @@ export interface Recovered extends RecoveredLog {
   crashed: boolean
   endMissing: boolean
   isOlder: boolean
+  lacksQueueBounds: boolean
   from: number
   flushed: number
   /** Whether recovery erased bytes behind the end of the log. */
@@ -115,7 +121,7 @@ export function recoverStore(
   if (last.crashed && own === null) warnIfMaybeInUse(parts)
   logIfIncomplete(parts, own, last.isCopy)
   queues.setLogRange(files.minOffset, files.endOffset)
-  const { ends, isStale, plan } = loadSums(parts, own, planOf(parts, own, crashed))
+  const { areLoaded, ends, isStale, plan } = loadSums(parts, own, planOf(parts, own, crashed))
   const zeroed = own === null ? [] : findZeroedEnd(parts, own, plan.from)
   // With SYNC_FLUSH, recovered records must be synced before they become visible.
   const sync = options.flushDiskType === 'SYNC_FLUSH'
@@ -157,6 +163,8 @@ export function recoverStore(
   // A damaged last file may also have had records behind the checkpoint.
   const isEndUnknown = crashed || own === null
   const mayBeShort = isEndUnknown && ofFiles.some(([, to]) => to >= (own?.dispatchedThrough ?? 0))
+  const lacksBounds = own?.lacksQueueBounds ?? (!areLoaded && hasReplicas(options, deps))
+  const isDamaged = missing.length + ofFiles.length > 0
   return {
     ...recovered,
     damaged: [...zeroed, ...recovered.damaged],
@@ -165,6 +173,7 @@ export function recoverStore(
     endMissing: last.endMissing || mayBeShort || crashed !== last.crashed,
     crashed,
     isOlder: recovered.lastStoreTimestamp < plan.durableTime,
+    lacksQueueBounds: lacksBounds && isDamaged,
     from: plan.from,
     flushed: sync ? recovered.end : Math.min(plan.durableThrough, recovered.end),
     wasTruncated,

@@ -102,6 +102,7 @@ export function wireStore(
   const holes = wireHoles(stored, { tail, log, reader, probe, repairs }, dispatcher)
 
   const checkpointing = new Checkpointing(stored, log, tailDispatcher, catchUp, repairs)
+  checkpointing.lacksQueueBounds = report.lacksQueueBounds
   const maintenance = wireMaintenance(stored, log, reader, checkpointing, progress)
   maintenance.watch.passListeners.push((logStart) => holes.expire(logStart))
   const parts = { tail, log, holes, repairs, tailDispatcher, maintenance }

@@ -1,0 +1,98 @@
+import { deepEqual, equal, ok } from 'node:assert/strict'
+import { test } from 'node:test'
+import { removeTree } from '@apogee/store'
+import { textsOf } from '../testing/requests.ts'
+import { ReplicaPair } from './testing/replica-pair.ts'
+import { expire, fillFiles, SMALL_FILES } from './testing/small-files.ts'
+
+const SEED = 90_100
+const FILE_SIZE = SMALL_FILES.mappedFileSizeCommitLog
+const QUIET = { queueId: 1 }
+/** They follow a message that retention has deleted. */
+const TEXTS = ['first', 'second', 'third']
+
+/** Returns a pair whose master is down. It has lost its queues, their checksums, and the records of `damaged`. */
+async function damagedPair(damaged: readonly string[], end: 'kill' | 'stop'): Promise<ReplicaPair> {
+  const pair = await new ReplicaPair(SEED, SMALL_FILES, SMALL_FILES).start()
+  const { cluster, master } = pair
+  await pair.send('expired', QUIET)
+  await fillFiles(pair)
+  await expire(pair, master)
+  const offsets: number[] = []
+  for (const text of TEXTS) {
+    if (damaged.includes(text)) offsets.push(master.services.store.maxPhysicalOffset)
+    await pair.send(text, QUIET)
+  }
+  master.services.offsets.commitOffset('g', 'orders', QUIET.queueId, 4)
+  await fillFiles(pair)
+  await cluster.pass(20_000)
+  await master[end]()
+
+  const { disk } = master.simHost
+  disk.remove('/store/apogee.queues')
+  removeTree(disk, '/store/consumequeue')
+  for (const offset of offsets) {
+    const position = offset % FILE_SIZE
+    const file = disk.open(`/store/commitlog/${String(offset - position).padStart(20, '0')}`)
+    file.writeNow(Buffer.alloc(40, 7), position)
+    file.close()
+  }
+  return pair
+}
+
+async function assertQueueIsWhole(pair: ReplicaPair): Promise<void> {
+  equal(pair.master.services.offsets.queryOffset('g', 'orders', QUIET.queueId), 4)
+  equal((await pair.send('next', QUIET)).fields.get('queueOffset'), '4')
+  deepEqual(textsOf(await pair.pull(pair.master, 1, 0, QUIET)), [...TEXTS, 'next'])
+}
+
+const DAMAGED = { 'first message': ['first'], 'last message': ['third'], messages: TEXTS }
+
+for (const [what, damaged] of Object.entries(DAMAGED)) {
+  for (const end of ['stop', 'kill'] as const) {
+    test(`after a ${end}, a master without queue checksums repairs a queue's ${what} before it serves`, async () => {
+      const pair = await damagedPair(damaged, end)
+      await pair.masterReturns()
+      await assertQueueIsWhole(pair)
+      await pair.stop()
+    })
+  }
+}
+
+test('a master without queue checksums waits for a slave that starts late', async () => {
+  const pair = await damagedPair(TEXTS, 'stop')
+  const { cluster, slave } = pair
+  await slave.stop()
+  await Promise.all([
+    pair.masterReturns().then(() => assertQueueIsWhole(pair)),
+    cluster.pass(20_000).then(() => slave.start()),
+  ])
+  await pair.stop()
+})
+
+test('a master that restarts before the repair waits for it again', async () => {
+  const pair = await damagedPair(['first'], 'stop')
+  const { master, slave } = pair
+  await slave.stop()
+  await master.start()
+  await master.stop()
+  await slave.start()
+  await pair.masterReturns()
+  await assertQueueIsWhole(pair)
+  await pair.stop()
+})
+
+test('a master without queue checksums serves after haTakeBackTimeout if its slave stays down', async () => {
+  const pair = await damagedPair(['first'], 'stop')
+  const { cluster, master, slave } = pair
+  await slave.stop()
+  const startedMs = pair.nowMs
+  await pair.masterReturns()
+  const waitedMs = pair.nowMs - startedMs
+  ok(waitedMs >= 30_000 && waitedMs < 40_000, `the start took ${waitedMs} ms`)
+
+  await slave.start()
+  await cluster.until(() => !master.services.store.lacksRecords)
+  await assertQueueIsWhole(pair)
+  await pair.stop()
+})

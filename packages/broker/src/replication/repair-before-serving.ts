@@ -1,0 +1,47 @@
+import type { Logger } from '@apogee/base'
+import { type Clock, sleep } from '@apogee/env'
+import type { MessageStore } from '@apogee/store'
+import type { RecordCopies } from './record-copies.ts'
+
+const POLL_MS = 100
+
+interface RepairBeforeServingDeps {
+  clock: Clock
+  log: Logger
+  store: MessageStore
+  copies: RecordCopies
+}
+
+/**
+ * Waits until the slaves have repaired the log of a starting master, or have no copy. A queue that does not know its bounds
+ * would otherwise let consumers skip its first messages, and give the offsets of its last ones to new messages.
+ * Gives up after `waitMs` without progress; the repair then continues in the background.
+ */
+export async function repairBeforeServing(
+  waitMs: number,
+  { clock, copies, log, store }: RepairBeforeServingDeps,
+): Promise<void> {
+  if (waitMs === 0 || !store.lacksRecords) return
+  log.warn(
+    { event: 'log_repair_awaited', waitMs },
+    'The commit log is damaged and the checksums of the consume queues are missing; the master repairs the log from its slaves before serving clients',
+  )
+  copies.serve(store)
+  const { replication } = store
+  let { repairedBytes } = replication
+  let progressMs = clock.monotonicMs()
+  while (replication.awaitsRepair?.(0, replication.appended) === true) {
+    if (replication.repairedBytes !== repairedBytes) {
+      repairedBytes = replication.repairedBytes
+      progressMs = clock.monotonicMs()
+    }
+    if (clock.monotonicMs() - progressMs >= waitMs) {
+      log.error(
+        { event: 'log_repair_incomplete', waitMs },
+        'No slave has provided the damaged records in time; the master serves clients, and consumers may never receive those messages',
+      )
+      return
+    }
+    await sleep(clock, POLL_MS)
+  }
+}
