@@ -138,6 +138,7 @@ export const SIMULATOR_NAMES = [
   'aged',
   'damage',
   'damage:operator',
+  'damage:rebuild',
   'standby',
   'raft',
   'raft:witness',
@@ -184,6 +185,11 @@ const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
     'actions',
     async (seed: number) => (await import('./damage/operator-run.ts')).drawPlan(seed),
     () => import('./damage/operator-run.ts'),
+  ),
+  'damage:rebuild': planned(
+    'faults',
+    async (seed: number) => (await import('./damage/plan.ts')).drawRebuildPlan(seed),
+    () => import('./damage/run.ts'),
   ),
   standby: planned(
     'steps',

@@ -78,6 +78,10 @@ const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
       for (const kind of IS_LONG ? ACTION_KINDS : ['hide']) ok(total[kind]! > 0, kind)
     },
   },
+  'damage:rebuild': {
+    count: runCount({ quick: 2, long: 24 }),
+    check: (total) => ok(total['repaired or harmless']! > 0),
+  },
   standby: {
     count: runCount({ quick: 5, long: 48 }),
     check(total) {

@@ -18,9 +18,10 @@ const WEIGHTS: Readonly<Record<string, number>> = {
 }
 /** These can be rebuilt from the member's own log. */
 const DERIVED = /^(?:consumequeue|index)\//
-/** This proves that records were written with trailers. After a crash, it counts only together with the others. */
+/** This proves that records were written with trailers. It also needs the evidence of a crash or a clean stop. */
 const TRAILER_EVIDENCE = 'apogee.checked'
 const CRASH_EVIDENCE: readonly string[] = ['abort', 'lock']
+const STOP_EVIDENCE: readonly string[] = ['apogee.checkpoint']
 
 /** The content of every file at some time. */
 export type Version = ReadonlyMap<string, Buffer>
@@ -59,12 +60,13 @@ export class Saboteur {
   }
 
   /** Returns false if the member has no file that this fault may damage. */
-  damage(member: Member, { kind, seed }: Fault): boolean {
+  damage(member: Member, { kind, prefix = '', seed }: Fault): boolean {
     const prng = new Prng(seed)
     const aimsAtFileEnd = kind === 'sector' && seed % 4 === 0
     if (aimsAtFileEnd && this.damageFileEnd(member, prng)) return true
+    const paths = member.files.list().filter((path) => path.startsWith(prefix))
     for (let draws = 0; draws < DRAWS_MAX; draws++) {
-      const path = drawPath(prng, member.files.list())
+      const path = drawPath(prng, paths)
       const old = pick(prng, this.earlier.get(member)!).get(path)
       const change = drawChange(prng, kind, { path, bytes: member.files.read(path), old })
       if (change === null || !this.reserve(member, change)) continue
@@ -72,6 +74,15 @@ export class Saboteur {
       return true
     }
     return false
+  }
+
+  /** Deletes a file in the root of a store, or all files of a folder there. */
+  deleteEntry(member: Member, entry: string): void {
+    for (const path of member.files.list().filter((one) => rootOf(one) === entry)) {
+      this.applied.push({ member, path, bytes: null, from: 0, to: 0 })
+      member.files.remove(path)
+    }
+    this.history.push(`delete ${entry} on ${member.name}`)
   }
 
   /** Flips the same bit of a record on all these members. */
@@ -119,8 +130,8 @@ export class Saboteur {
    */
   private isUndetectable(member: Member, change: Change): boolean {
     const all = [...this.applied.filter((one) => one.member === member), change]
-    const isEvidence = ({ path }: Change): boolean =>
-      path === TRAILER_EVIDENCE || (this.isAfterCrash && CRASH_EVIDENCE.includes(path))
+    const evidence = [TRAILER_EVIDENCE, ...(this.isAfterCrash ? CRASH_EVIDENCE : STOP_EVIDENCE)]
+    const isEvidence = ({ path }: Change): boolean => evidence.includes(path)
     return all.some(isEvidence) && all.some(failsOnlyTrailer)
   }
 

@@ -1,4 +1,5 @@
 import { Prng } from '@apogee/base'
+import { LOG_FOLDER } from './log-records.ts'
 import { TOPOLOGIES, type Topology } from './site.ts'
 
 export const DAMAGE_KINDS = ['bit', 'sector', 'truncate', 'delete', 'revert'] as const
@@ -12,6 +13,8 @@ export interface Fault {
   readonly member: number | 'all'
   readonly kind: DamageKind
   readonly seed: number
+  /** Limits the choice to the files whose paths start with this. */
+  readonly prefix?: string
 }
 
 export interface Plan {
@@ -28,6 +31,8 @@ export interface Plan {
   /** The delay of the messages that are waiting at the time of the damage. */
   readonly waitMs: number
   readonly faults: readonly Fault[]
+  /** Entries in the root of the store that each damaged member also loses. */
+  readonly lostEntries?: readonly string[]
 }
 
 const MEMBERS: Readonly<Record<Topology, number>> = { single: 1, pair: 2, raft: 3, witness: 3 }
@@ -45,6 +50,33 @@ export function drawPlan(seed: number): Plan {
     hasExpired: prng.chance(0.25),
     waitMs: 1000 * (6 + prng.below(8)),
     faults: drawFaults(prng, MEMBERS[topology]),
+  }
+}
+
+/** One replica must rebuild its queues from a damaged log. Independent faults rarely combine to this. */
+export function drawRebuildPlan(seed: number): Plan {
+  const prng = new Prng(seed).fork()
+  const pick = <T>(...choices: readonly T[]): T => choices[prng.below(choices.length)]!
+  const member = pick(0, 0, 0, 1)
+  const lostEntries = pick(
+    ['consumequeue'],
+    ['apogee.queues'],
+    ['consumequeue', 'apogee.queues'],
+    ['consumequeue', 'apogee.checkpoint'],
+  )
+  const kinds: DamageKind[] = ['sector', 'sector', 'truncate']
+  // Only the checkpoint tells a deleted first file from retention.
+  if (!lostEntries.includes('apogee.checkpoint')) kinds.push('delete')
+  const draw = (): Fault => {
+    return { member, kind: pick(...kinds), seed: prng.below(1e9), prefix: LOG_FOLDER }
+  }
+  return {
+    ...drawPlan(seed),
+    topology: pick('pair', 'pair', 'raft'),
+    state: pick('stopped', 'killed', 'power-cut'),
+    hasExpired: prng.chance(0.5),
+    faults: [draw(), draw()],
+    lostEntries,
   }
 }
 

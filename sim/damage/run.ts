@@ -167,6 +167,9 @@ class Run {
       await this.sendMore(session.brokers.filter((one) => one !== down[0]))
     const saboteur = new Saboteur(intact, this.earlier)
     saboteur.isAfterCrash = plan.state === 'killed' || plan.state === 'power-cut'
+    for (const member of members.filter((_, index) => isHit(index))) {
+      for (const entry of plan.lostEntries ?? []) saboteur.deleteEntry(member, entry)
+    }
     for (const fault of plan.faults) {
       const victims = fault.member === 'all' ? session.brokers : [members[fault.member]!]
       if (fault.member === 'all') saboteur.damageEverywhere(victims, fault)
