@@ -1,5 +1,6 @@
 // `npm run bench -- [scenario ...] [options]` runs the given scenarios one after another, or all of them.
 import './candidates/use-built-package.ts'
+import './candidates/use-shipped-timeouts.ts'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
