@@ -331,7 +331,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 29,
     what: 'a damaged message at the end of its queue does not come back into it',
     file: `${STORE}/consume-queue/fill-hole.ts`,
-    find: 'if (isLast) return queue.put(queueOffset, physicalOffset, size, tagsCode)',
+    find: 'queue.put(queueOffset, physicalOffset, size, tagsCode)',
     replace: '',
   },
   {
