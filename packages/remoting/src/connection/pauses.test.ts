@@ -59,6 +59,18 @@ const outputPauses = fc.constantFrom(20 * KIB, 200 * KIB)
 /** The server checks the pending output once a turn or once a chunk, so one chunk may come on top of the limit. */
 const SLACK = OUTPUT_CHUNK_SIZE + 4 * KIB
 
+/** A connection that has been at its limit for this long may park half as many requests again. */
+const STALLED_MS = 1000
+/** Seven sends that never finish. */
+const STALL: [Step[], number[], number] = [
+  [
+    { kind: 'deliver', bytes: 900 },
+    { kind: 'pass', ms: 2 * STALLED_MS },
+  ],
+  [0, 0, 0, 0, 0, 0, 0],
+  20 * KIB,
+]
+
 test('through any sequence of pauses nothing is lost, doubled or put out of order, and it all ends', () => {
   fc.assert(
     fc.property(scripts, sends, outputPauses, (steps, lots, outputPauseBytes) => {
@@ -76,7 +88,9 @@ test('through any sequence of pauses nothing is lost, doubled or put out of orde
         socket.deliver(wire.subarray(at, at + bytes))
         at += bytes
       }
+      let hadRoomMs = clock.nowMs
       for (const one of steps) {
+        if (parked.length < 4) hadRoomMs = clock.nowMs
         if (one.kind === 'deliver') deliver(one.bytes)
         else if (one.kind === 'stick') socket.stuck = true
         else if (one.kind === 'finish') finish(one.count)
@@ -86,7 +100,8 @@ test('through any sequence of pauses nothing is lost, doubled or put out of orde
           if (one.tells) socket.drain()
           else socket.take()
         }
-        ok(parked.length <= 4, `${parked.length} parked`)
+        const isStalled = clock.nowMs - hadRoomMs > STALLED_MS
+        ok(parked.length <= (isStalled ? 6 : 4), `${parked.length} parked`)
         const pending = socket.pendingBytes
         ok(pending < outputPauseBytes + SLACK, `${pending} bytes pending`)
       }
@@ -106,6 +121,6 @@ test('through any sequence of pauses nothing is lost, doubled or put out of orde
       equal(connection!.pauses, 0)
       equal(socket.paused, false)
     }),
-    { numRuns: 400 },
+    { numRuns: 400, examples: [STALL] },
   )
 })
