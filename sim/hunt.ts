@@ -48,12 +48,12 @@ const ruleOf = (breach: string): string | undefined => /^[a-z-]+:/.exec(breach)?
 
 /** Removes faults or steps as long as the run violates the same rule: first half of them, then fewer and fewer. */
 export async function shrink(pool: Runner, failure: Failure): Promise<Failure> {
-  const { seed, simulator } = failure
+  const { script, seed, simulator } = failure
   let smallest = failure
   let kept = [...failure.parts.keys()]
   for (let size = Math.ceil(kept.length / 2); size > 0; size = Math.floor(size / 2)) {
     for (let at = 0; at < kept.length; ) {
-      const job = { simulator, seed, only: kept.toSpliced(at, size) }
+      const job = { simulator, seed, ...(script && { script }), only: kept.toSpliced(at, size) }
       const { breach, ...result } = await pool.run(job)
       if (breach !== null && ruleOf(breach) === ruleOf(failure.breach)) {
         kept = job.only

@@ -17,6 +17,7 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
     514820921, 526231980, 621615800, 931418968,
   ],
   failover: [14, 150, 175, 529, 1278, 2459, 2563, 4450],
+  history: [],
   standby: [30, 35],
   'failover:timed': [],
   'failover:proxy': [],

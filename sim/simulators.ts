@@ -2,6 +2,8 @@
 // before that, and so that a process which only distributes seeds starts quickly.
 import { createHash } from 'node:crypto'
 import type { Aging } from './aging.ts'
+import type { Plan as HistoryPlan } from './history/plan.ts'
+import type { Reached } from './history/run.ts'
 import { describeError, type Outcome } from './outcome.ts'
 import type { Shape } from './plan.ts'
 
@@ -13,6 +15,10 @@ export interface Job {
   readonly seed: number
   /** Indexes of the faults or steps to keep. The default is all. */
   readonly only?: readonly number[] | undefined
+  /** For `history`: replaces the plan of the seed. */
+  readonly script?: HistoryPlan | undefined
+  /** For `history`: the states that need no further check. */
+  readonly knownStates?: readonly string[]
 }
 
 /** An outcome, with its plan as text. */
@@ -20,6 +26,7 @@ export interface Result extends Outcome {
   readonly settings: string
   /** The faults or steps that were kept. Empty for a simulator that draws them while it runs. */
   readonly parts: readonly string[]
+  readonly reached?: Reached
 }
 
 type Simulator = (job: Job, onLine?: OnLine, aging?: Aging) => Promise<Result>
@@ -97,6 +104,19 @@ function replication(name: 'runInMemory' | 'runWithStores'): Simulator {
   return unplanned(async () => (await import('@apogee/ha/testing/simulator'))[name])
 }
 
+async function history(job: Job, onLine?: OnLine): Promise<Result> {
+  const { drawPlan, scriptOf } = await import('./history/plan.ts')
+  const { runPlan } = await import('./history/run.ts')
+  const whole = job.script ?? drawPlan(job.seed)
+  const plan = {
+    ...whole,
+    steps: whole.steps.filter((_, index) => job.only?.includes(index) ?? true),
+  }
+  await new Promise(setImmediate)
+  const outcome = await runPlan(plan, onLine, job.knownStates)
+  return { ...outcome, settings: scriptOf(plan), parts: plan.steps }
+}
+
 /** Their number and that of the ages have no common factor, so that consecutive seeds cover every pair. */
 const AGED: readonly SimulatorName[] = [
   'cluster:dledger',
@@ -139,6 +159,7 @@ export const SIMULATOR_NAMES = [
   'damage',
   'damage:operator',
   'damage:rebuild',
+  'history',
   'standby',
   'raft',
   'raft:witness',
@@ -191,6 +212,7 @@ const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
     async (seed: number) => (await import('./damage/plan.ts')).drawRebuildPlan(seed),
     () => import('./damage/run.ts'),
   ),
+  history,
   standby: planned(
     'steps',
     async (seed: number) => (await import('./standby/plan.ts')).drawPlan(seed),

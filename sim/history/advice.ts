@@ -1,0 +1,209 @@
+// An operator who does what the product says. Each rule matches the words of a refusal or finding, never its cause.
+import { type Check, examine } from '@apogee/admin'
+import { Breach } from '@apogee/base/testing/breach'
+import { BrokerConfig, checkStoppedStore, storeProblems } from '@apogee/broker'
+import type { History } from './history.ts'
+import { LOG_FILE_BYTES, type SiteName } from './layouts.ts'
+import type { Server } from './server.ts'
+import { mount } from './store-steps.ts'
+import { ROOT } from './volume.ts'
+
+const DOCTOR_TIMEOUT_MS = 2000
+
+export interface Finding extends Check {
+  readonly site: SiteName
+  /** The message and the hint. */
+  readonly text: string
+}
+
+type Remedy = (history: History, finding: Finding, match: RegExpExecArray) => Promise<unknown>
+
+/** Runs `doctor` at both sites. Returns the problems, and the warnings about stored data. */
+export async function doctor({ scene }: History): Promise<Finding[]> {
+  const findings: Finding[] = []
+  for (const site of scene.sites) {
+    const now = (): number => scene.world.clock.wallMs()
+    const deps = { admin: scene.admin(site), nameservers: scene.nameServersOf(site), now }
+    for (const check of await examine({ ...deps, timeoutMs: DOCTOR_TIMEOUT_MS, ownHosts: [] })) {
+      const isAboutData =
+        check.status === 'warning' && ['damage', 'standby', 'replication'].includes(check.id)
+      // The lone standby of a Raft group becomes a group of one, and this operator has no machines to add.
+      const needsMachines = site === 'b' && check.message.includes('no in-sync follower')
+      const isIntended = check.id === 'replica-log' && scene.ledger.has('early retention')
+      if ((check.status !== 'problem' && !isAboutData) || needsMachines || isIntended) continue
+      findings.push({ ...check, site, text: `${check.message}: ${check.hint}` })
+      scene.trace.add('doctor', `${check.target} ${findings.at(-1)!.text}`)
+    }
+  }
+  return findings
+}
+
+/**
+ * Follows the advice of all refusals, or else of one finding. Resolves to the findings, or to null after a refusal.
+ * Unless `isLastResort`, the operator gives up no file that may still return.
+ */
+export async function followAdvice(
+  history: History,
+  isLastResort: boolean,
+): Promise<Finding[] | null> {
+  const { scene } = history
+  const refusing = scene.servers.filter(({ refusal }) => refusal !== null)
+  for (const server of refusing) {
+    history.oracle.reported()
+    await history.byOperator(() => remedyRefusal(server))
+    server.resume()
+  }
+  if (refusing.length > 0) return null
+  const findings = await doctor(history)
+  history.oracle.checkFindings(findings)
+  for (const [words, remedy] of [...REMEDIES, ...(isLastResort ? LAST_RESORTS : [])]) {
+    const finding = findings.find(({ text }) => words.test(text))
+    if (finding === undefined) continue
+    scene.trace.add('operator', `follows ${words.source}`)
+    await remedy(history, finding, words.exec(finding.text)!).catch((error: Error) => {
+      if (error instanceof Breach) throw error
+      scene.trace.add('operator', `fails: ${error.message}`)
+    })
+    break
+  }
+  return findings
+}
+
+function remedyRefusal(server: Server): void {
+  const { code, message } = server.refusal!
+  const { volume } = server
+  const emptied = /empty the file (\S+)/.exec(message)?.[1]
+  const blank = /missing files from (\S+) on, or create each as an empty file/.exec(message)?.[1]
+  const tables = /move (?:both|it and its .bak file) away/.test(message)
+    ? message.match(/\/store\/\S+\.json/g)
+    : null
+  if (server.unmounted !== null && /mount/.test(message)) mount(server)
+  else if (emptied !== undefined) volume.write(emptied, Buffer.alloc(0))
+  else if (blank !== undefined) volume.write(blank, Buffer.alloc(LOG_FILE_BYTES))
+  else if (tables !== null)
+    for (const path of tables.flatMap((one) => [one, `${one}.bak`])) volume.remove(path)
+  else throw new Breach(`advice: the refusal of ${server.name} has no remedy: ${code} ${message}`)
+}
+
+function serverOf({ scene }: History, { target }: Finding): Server {
+  return scene.servers.find(({ node }) => target.endsWith(node.address))!
+}
+
+function brokerNameOf({ target }: Finding): string {
+  return /broker-[ab]/.exec(target)![0]
+}
+
+const restart: Remedy = (history, finding) =>
+  history.scene.whileStopped(serverOf(history, finding), () => {})
+
+/** The operator moves the store aside, so its messages are still somewhere, but no server can serve them. */
+function startEmpty(history: History, finding: Finding): Promise<void> {
+  const server = serverOf(history, finding)
+  return history.scene.whileStopped(server, () => server.volume.remove(ROOT))
+}
+
+const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
+  [
+    /resolve-divergence -b (\S+) --keep master` or/,
+    (history, { site }, [, name]) => {
+      history.scene.ledger.note('failover')
+      return history.scene
+        .admin(site)
+        .divergences.resolve(name!, { keep: history.keepsMaster ? 'master' : 'slave' })
+    },
+  ],
+  [
+    /resolve-divergence -b (\S+) --keep (n\d)`(?: or `--keep (n\d))?/,
+    (history, { site }, [, name, first, second]) => {
+      history.scene.ledger.note('failover')
+      return history.scene
+        .admin(site)
+        .groupDivergences.resolve(name!, (history.keepsMaster ? null : second) ?? first!)
+    },
+  ],
+  [
+    /apogee broker accept-loss/,
+    (history, finding) => {
+      history.scene.ledger.note('failover')
+      return history.scene.admin(finding.site).raft.acceptLoss(brokerNameOf(finding))
+    },
+  ],
+  [
+    /To keep the standby's, stop the primary and run `apogee standby switch --accept-loss`/,
+    async (history, finding) => {
+      const { scene } = history
+      if (history.keepsMaster && /start the standby with an empty store/.test(finding.text))
+        return await startEmpty(history, finding)
+      const primary = scene.servers.filter(
+        (one) =>
+          one.site !== finding.site && one.brokerName === brokerNameOf(finding) && !one.isDown,
+      )
+      await scene.stop(...primary)
+      await history.switchTo(finding.site, true)
+      for (const server of primary) server.resume()
+    },
+  ],
+  [
+    /`apogee standby switch` with the NameServers of the site that is to be/,
+    (history) => history.switchTo(history.scene.primary, false),
+  ],
+  [
+    /run `apogee standby resend`/,
+    async ({ scene }, { site }) => {
+      for await (const { problems, records } of scene.admin(site).standby.resend()) {
+        const outcomes = records.map(({ message, status }) => `${message.msgId} ${status}`)
+        scene.trace.add(
+          'resend',
+          [...outcomes, ...problems.map(({ message }) => message)].join(', '),
+        )
+      }
+    },
+  ],
+  [
+    /kept them as (.*): repeat any missing changes with the admin commands, and delete these files/,
+    (history, finding) => {
+      const { volume } = serverOf(history, finding)
+      for (const path of volume.filesIn(`${ROOT}/config`))
+        if (path.includes('.rejected')) volume.remove(path)
+      return Promise.resolve()
+    },
+  ],
+]
+
+const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
+  [
+    /set-config acknowledgedLosses (\d+-\d+)/,
+    async (history, finding, [, range]) => {
+      const { node, values } = serverOf(history, finding)
+      values.acknowledgedLosses = [values.acknowledgedLosses ?? [], range].flat().join()
+      const setting = new Map([['acknowledgedLosses', values.acknowledgedLosses]])
+      await history.scene
+        .admin(finding.site)
+        .brokers.setConfig({ brokerAddr: node.address }, setting)
+    },
+  ],
+  [/a restart of the broker clears this finding|missing changes, and restart the broker/, restart],
+  [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
+]
+
+/** Runs `config check` and `store check` on a stopped server, and follows their advice. */
+export async function followOfflineAdvice(history: History, server: Server): Promise<void> {
+  const { scene } = history
+  const { volume } = server
+  if (!volume.disk.exists(ROOT)) return
+  const problems = storeProblems(BrokerConfig.of(server.values), volume.disk).filter(
+    ({ severity }) => severity !== 'info',
+  )
+  const job = { clock: scene.world.clock, disk: volume.disk, root: ROOT }
+  const { damage } = await checkStoppedStore(job)
+  history.oracle.checkAlarms([
+    ...problems.map(({ message }) => message),
+    ...damage.map(({ file, problem }) => `${file} ${problem}`),
+  ])
+  for (const { message } of problems) {
+    scene.trace.add('config check', message)
+    const unknown = /unknown file "(.*)".*move it out of the store/.exec(message)?.[1]
+    if (unknown !== undefined) volume.remove(`${ROOT}/${unknown}`)
+  }
+  if (damage.some(({ repair }) => repair === 'rebuild')) volume.remove(`${ROOT}/consumequeue`)
+}

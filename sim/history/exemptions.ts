@@ -1,0 +1,36 @@
+// The violations that the oracle allows, because no server could have known better.
+import type { ConsumerKind } from './applications.ts'
+import type { Scene } from './scene.ts'
+
+export interface Violation {
+  readonly rule: 'conservation' | 'skip' | 'truth' | 'one-writer' | 'advice'
+  readonly text: string
+  readonly consumer?: ConsumerKind
+}
+
+interface Exemption {
+  /** The text of the violation. */
+  readonly allows: string
+  readonly reason: string
+  readonly applies: (scene: Scene, violation: Violation) => boolean
+}
+
+const EXEMPTIONS: readonly Exemption[] = [
+  {
+    allows: 'a loss is not reported',
+    reason: 'The files that recorded the messages were lost together with them.',
+    applies: ({ ledger }) => ledger.has('rollback', 'forgotten'),
+  },
+  {
+    allows: 'a committed offset is lost',
+    reason:
+      'The offset was only in a table that is lost or was not saved yet, or it counted messages that are gone.',
+    applies: ({ ledger }) => ledger.has('rollback', 'failover', 'kill', 'forgotten', 'gap'),
+  },
+]
+
+export function isExempt(violation: Violation, scene: Scene): boolean {
+  return EXEMPTIONS.some(
+    ({ allows, applies }) => allows === violation.text && applies(scene, violation),
+  )
+}

@@ -1,0 +1,142 @@
+// The rules that every history must keep. They read disks, responses and findings, and know nothing of the mechanisms.
+import { Breach } from '@apogee/base/testing/breach'
+import type { Consumer } from './applications.ts'
+import { isExempt, type Violation } from './exemptions.ts'
+import type { Scene } from './scene.ts'
+import type { Server } from './server.ts'
+import { ROOT } from './volume.ts'
+
+const NAMES_SHOWN = 8
+
+export class Oracle {
+  /** The messages that had an intact copy when the operator last touched a store, or were acknowledged since. */
+  private stored = new Set<string>()
+  /** The messages whose last copy the operator or a disk has destroyed. */
+  private readonly destroyed = new Set<string>()
+  /** The messages that have reached their topic. The record in which one has waited no longer counts as a copy. */
+  private readonly delivered = new Set<string>()
+  private isLossUnreported = false
+  private readonly scene: Scene
+
+  constructor(scene: Scene) {
+    this.scene = scene
+  }
+
+  /** Whether messages were destroyed, and the operator has not been told since. */
+  get awaitsReport(): boolean {
+    return (
+      this.isLossUnreported &&
+      this.scene.ledger.protectedMessages.some(({ name }) => this.destroyed.has(name))
+    )
+  }
+
+  /** Rule 1: the servers destroy no last copy. */
+  checkConservation(): void {
+    this.stored = this.copies()
+    const lost = this.scene.ledger.protectedMessages.filter(
+      ({ name }) => !this.stored.has(name) && !this.destroyed.has(name),
+    )
+    this.demandNone({ rule: 'conservation', text: 'the last copy was destroyed' }, lost)
+  }
+
+  /** Takes note of the copies that remain after the operator or a disk has changed a store. */
+  storeChanged(): void {
+    const before = this.stored
+    this.stored = this.copies()
+    for (const name of before) {
+      if (this.stored.has(name)) continue
+      this.destroyed.add(name)
+      this.isLossUnreported = true
+    }
+    for (const name of this.stored) this.destroyed.delete(name)
+  }
+
+  reported(): void {
+    this.isLossUnreported = false
+  }
+
+  checkFindings(findings: readonly { id: string; text: string }[]): void {
+    const damage = findings.filter(({ id }) => id === 'damage')
+    if (damage.length > 0) this.reported()
+    this.checkAlarms(damage.map(({ text }) => text))
+  }
+
+  /** Rule 3: nothing is reported on an intact store. */
+  checkAlarms(texts: readonly string[]): void {
+    if (texts.length > 0 && !this.scene.ledger.has('fault', 'rollback'))
+      this.violate({ rule: 'truth', text: 'an intact store is reported' }, texts[0]!)
+  }
+
+  /** Rules 1 and 3, once all servers are up and the advice is followed. */
+  checkServed(served: ReadonlySet<string>): void {
+    const { brokers, ledger } = this.scene
+    const { protectedMessages } = ledger
+    const missing = protectedMessages.filter(
+      ({ name }) => !served.has(name) && !this.destroyed.has(name),
+    )
+    this.demandNone(
+      { rule: 'conservation', text: 'a message with an intact copy is not served' },
+      missing,
+    )
+    const revived = [...ledger.messages.values()].filter(
+      ({ deletion, name }) => deletion === 'certain' && served.has(name),
+    )
+    this.demandNone({ rule: 'truth', text: 'a deleted message is served' }, revived)
+    if (this.awaitsReport)
+      this.violate({ rule: 'truth', text: 'a loss is not reported' }, [...this.destroyed].join())
+    for (const replica of brokers) {
+      const own = this.inLog(replica)
+      const lacking = protectedMessages.filter(
+        ({ brokerName, name }) =>
+          brokerName === replica.brokerName && served.has(name) && !own.has(name),
+      )
+      this.demandNone(
+        { rule: 'truth', text: 'a replica without findings lacks messages' },
+        lacking,
+        replica.name,
+      )
+    }
+  }
+
+  /** Rule 2. */
+  checkConsumer({ kind, received, rewound }: Consumer, served: ReadonlySet<string>): void {
+    const skipped = this.scene.ledger.protectedMessages.filter(
+      ({ name }) => served.has(name) && !received.has(name),
+    )
+    this.demandNone(
+      { rule: 'skip', text: 'a consumer has skipped messages', consumer: kind },
+      skipped,
+      kind,
+    )
+    if (rewound.length > 0)
+      this.violate({ rule: 'skip', text: 'a committed offset is lost' }, rewound[0]!)
+  }
+
+  violate(violation: Violation, detail: string): void {
+    if (!isExempt(violation, this.scene))
+      throw new Breach(`${violation.rule}: ${violation.text}: ${detail}`)
+  }
+
+  inLog({ volume }: Server): Set<string> {
+    return new Set(volume.messagesIn(volume.logFiles).map(({ name }) => name))
+  }
+
+  private copies(): Set<string> {
+    const folders = [`${ROOT}/commitlog`, `${ROOT}/diverged`, `${ROOT}/damaged`, '/unmounted']
+    const all = this.scene.servers.flatMap(({ volume }) =>
+      volume.messagesIn(folders.flatMap((one) => volume.filesIn(one))),
+    )
+    for (const { isWaiting, name } of all) if (!isWaiting) this.delivered.add(name)
+    return new Set(
+      all
+        .filter(({ isWaiting, name }) => !isWaiting || !this.delivered.has(name))
+        .map(({ name }) => name),
+    )
+  }
+
+  private demandNone(violation: Violation, messages: readonly { name: string }[], who = ''): void {
+    if (messages.length === 0) return
+    const names = messages.slice(0, NAMES_SHOWN).map(({ name }) => name)
+    this.violate(violation, `${who} ${messages.length} (${names.join()})`.trim())
+  }
+}

@@ -1,0 +1,59 @@
+import { Prng } from '@apogee/base'
+import { LAYOUTS, type Layout, preparedStates } from './layouts.ts'
+import { stepsOf } from './steps.ts'
+
+const STEPS = 10
+/** A history draws its steps from so many kinds, besides those of the applications and starts. */
+const KINDS = 4
+/** Every history can have steps of these kinds. */
+export const COMMON_KINDS: readonly string[] = ['send', 'consume', 'start']
+
+export interface Plan {
+  /** Determines the delays of the network and the disks. */
+  readonly seed: number
+  readonly layout: Layout
+  /** The name of a prepared state. */
+  readonly from: string
+  /** The side that the operator keeps when the product offers a choice. */
+  readonly keepsMaster: boolean
+  readonly steps: readonly string[]
+}
+
+/** Draws few kinds of steps and one main victim, because faults that interact are rare among uniformly drawn steps. */
+export function drawPlan(seed: number): Plan {
+  const prng = new Prng(seed)
+  const pick = <T>(all: readonly T[]): T => all[prng.below(all.length)]!
+  const layout = LAYOUTS[seed % LAYOUTS.length]!
+  const byKind = Map.groupBy(stepsOf(layout).values(), ({ kind }) => kind)
+  const rare = [...byKind.keys()].filter((kind) => !COMMON_KINDS.includes(kind))
+  const kinds = [
+    ...COMMON_KINDS,
+    pick(['stop', 'process']),
+    ...Array.from({ length: KINDS }, () => pick(rare)),
+  ]
+  const victim = pick(['a0', 'a0', 'a1', 'b0'])
+  const drawStep = (): string => {
+    const texts = byKind.get(pick(kinds))!.map(({ text }) => text)
+    const ofVictim = texts.filter((text) => text.includes(victim))
+    return pick(ofVictim.length > 0 && prng.chance(0.5) ? ofVictim : texts)
+  }
+  const from = pick([...preparedStates(layout).keys()])
+  return {
+    seed,
+    layout,
+    from,
+    keepsMaster: prng.chance(0.5),
+    steps: Array.from({ length: STEPS }, drawStep),
+  }
+}
+
+/** Returns the plan as a line for scripts.test.ts. */
+export function scriptOf({ from, keepsMaster, layout, seed, steps }: Plan): string {
+  const quoted = (text: string): string => (text.includes("'") ? `"${text}"` : `'${text}'`)
+  const options = [
+    ...(seed === 1 ? [] : [`seed: ${seed}`]),
+    ...(keepsMaster ? [] : ['keepsMaster: false']),
+  ]
+  const parts = [quoted(layout), quoted(from), `[${steps.map(quoted).join(', ')}]`]
+  return `history(${[...parts, ...(options.length > 0 ? [`{ ${options.join(', ')} }`] : [])].join(', ')})`
+}

@@ -1,0 +1,36 @@
+import { breachOf, countKinds, type Outcome } from '../outcome.ts'
+import { History } from './history.ts'
+import { preparedStates } from './layouts.ts'
+import type { Plan } from './plan.ts'
+import { Scene } from './scene.ts'
+import { stepsOf } from './steps.ts'
+
+/** The state after the last step, for the enumeration. */
+export interface Reached {
+  readonly state: string
+  readonly possibleSteps: readonly string[]
+}
+
+/** A run that reaches one of `knownStates` ends before the cluster is brought back and checked. */
+export async function runPlan(
+  plan: Plan,
+  onLine?: (line: string) => void,
+  knownStates: readonly string[] = [],
+): Promise<Outcome & { reached?: Reached }> {
+  const scene = new Scene(plan.layout, plan.seed)
+  const history = new History(scene, plan.keepsMaster)
+  const kinds: string[] = [plan.layout]
+  const reached: { reached?: Reached } = {}
+  const play = async (): Promise<void> => {
+    await history.start()
+    for (const text of preparedStates(plan.layout).get(plan.from)!) await history.perform(text)
+    for (const text of plan.steps)
+      if (await history.perform(text)) kinds.push(stepsOf(plan.layout).get(text)!.kind)
+    const { possibleSteps, state } = history
+    reached.reached = { possibleSteps, state }
+    if (!knownStates.includes(state)) await history.finish()
+  }
+  scene.trace.onLine = onLine ?? null
+  const breach = await breachOf(scene, play())
+  return { breach, hash: scene.trace.digest(), counts: countKinds(kinds), ...reached }
+}

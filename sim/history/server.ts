@@ -1,0 +1,96 @@
+import { ApogeeError } from '@apogee/base'
+import type { BrokerServices } from '@apogee/broker'
+import type { BrokerNode } from '@apogee/broker/testing'
+import type { Clock } from '@apogee/env'
+import { BrokerProcess } from '../broker-process.ts'
+import type { Trace } from '../trace.ts'
+import type { Machine, SiteName } from './layouts.ts'
+import { ROOT, Volume } from './volume.ts'
+
+/** A broker or witness under a supervisor, which restarts it after a failure but not after a refused start. */
+export class Server extends BrokerProcess {
+  readonly site: SiteName
+  /** The error with which the last start failed. */
+  refusal: { readonly code: string; readonly message: string } | null = null
+  isDown = false
+  /** Stands for the inode of the file `lock`, which a copy of the store does not keep. */
+  lockId: string
+  /** A snapshot of the volume. */
+  snapshot: { readonly volume: Volume; readonly lockId: string } | null = null
+  /** The path whose volume is not mounted. */
+  unmounted: string | null = null
+  /** The operator's changes of the store since the last start. */
+  readonly changes: string[] = []
+  private locks = 0
+
+  constructor(machine: Machine, node: BrokerNode, clock: Clock, trace: Trace) {
+    super(machine.name, node, { clock, isDamagedByCuts: false, trace })
+    this.site = machine.site
+    this.lockId = this.newLockId()
+    this.onStartError = (error) => {
+      const code = error instanceof ApogeeError ? error.code : `${error.stack}`
+      this.refusal = { code, message: error.message }
+      trace.add(this.name, `refuses to start: ${code}`)
+      this.kill()
+    }
+  }
+
+  get brokerName(): string {
+    return this.values.brokerName!
+  }
+
+  get isWitness(): boolean {
+    return (
+      this.values.dLegerWitnesses !== undefined &&
+      this.values.dLegerWitnesses === this.values.dLegerSelfId
+    )
+  }
+
+  get volume(): Volume {
+    return new Volume(this.host.disk)
+  }
+
+  get services(): BrokerServices | null {
+    return this.isUp ? this.broker!.services : null
+  }
+
+  /** Whether it is registered as the master, and no switch has stopped its writes. */
+  get isMaster(): boolean {
+    const { services } = this
+    if (services === null || services.startTruncation !== null) return false
+    return (
+      services.site.source.isMaster &&
+      !services.site.writes.isStopped &&
+      services.outer.registeredCount > 0
+    )
+  }
+
+  newLockId(): string {
+    return `${this.name}-${++this.locks}-`
+  }
+
+  takeSnapshot(): void {
+    this.snapshot = { volume: new Volume(this.host.backUp()), lockId: this.lockId }
+  }
+
+  override start(): void {
+    super.start()
+    const { disk } = this.host
+    if (!this.host.isRunning) return
+    if (!disk.exists(`${ROOT}/lock`)) this.lockId = this.newLockId()
+    Object.assign(disk, { fileId: (path: string) => (disk.exists(path) ? this.lockId : null) })
+  }
+
+  kill(): void {
+    if (!this.isDown) this.hold('kill')
+    this.isDown = true
+  }
+
+  resume(): void {
+    if (!this.isDown) return
+    this.isDown = false
+    this.refusal = null
+    this.changes.length = 0
+    this.release()
+  }
+}

@@ -1,0 +1,292 @@
+// The steps of a history, by their text in a script. They come from the manual and from what operators do.
+import { followAdvice, followOfflineAdvice } from './advice.ts'
+import { runApache } from './apache.ts'
+import type { History } from './history.ts'
+import {
+  hasStandby,
+  isGroup,
+  isPair,
+  type Layout,
+  machinesOf,
+  nameServerOf,
+  topologyOf,
+} from './layouts.ts'
+import { storeSteps } from './store-steps.ts'
+import { ROOT } from './volume.ts'
+
+export interface Step {
+  readonly text: string
+  /** Sampled histories draw a few kinds, and then steps of these kinds. */
+  readonly kind: string
+  /** A step that is not possible is left out. */
+  readonly isPossible?: (history: History) => boolean
+  readonly perform: (history: History) => Promise<unknown> | void
+}
+
+const HOUR_MS = 3_600_000
+const catalogues = new Map<Layout, ReadonlyMap<string, Step>>()
+
+export function stepsOf(layout: Layout): ReadonlyMap<string, Step> {
+  if (!catalogues.has(layout))
+    catalogues.set(layout, new Map(listSteps(layout).map((step) => [step.text, step])))
+  return catalogues.get(layout)!
+}
+
+function listSteps(layout: Layout): Step[] {
+  const names = machinesOf(layout).map(({ name }) => name)
+  return [
+    ...APPLICATION_STEPS,
+    ...CLUSTER_STEPS,
+    ...names.flatMap((name) => processSteps(name, names.length > 1)),
+    ...(isPair(layout) ? ['a0', 'a1'].map(promotion) : []),
+    ...(hasStandby(layout) ? SITE_STEPS : []),
+    ...(hasStandby(layout) || isGroup(layout) ? [] : APACHE_STEPS),
+    ...storeSteps(layout),
+  ]
+}
+
+const hasMasters = ({ scene }: History): boolean =>
+  scene.brokerNames.every((name) => scene.masterOf(name))
+const isWhole = (history: History): boolean =>
+  hasMasters(history) &&
+  history.scene.cuts.size === 0 &&
+  history.scene.servers.every(({ isDown }) => !isDown)
+
+const APPLICATION_STEPS: readonly Step[] = [
+  {
+    text: 'send',
+    kind: 'send',
+    // Applications at a site that was cut off still reach its master.
+    isPossible: ({ scene }) => scene.servers.some(({ isMaster }) => isMaster),
+    async perform({ producer, scene }) {
+      for (const master of scene.servers.filter(({ isMaster }) => isMaster))
+        await producer.send(master)
+    },
+  },
+  { text: 'consume', kind: 'consume', perform: (history) => history.consume() },
+  {
+    text: 'recreate the topic',
+    kind: 'recreate',
+    isPossible: hasMasters,
+    async perform(history) {
+      const { producer, scene } = history
+      for (const master of scene.brokerNames.map((name) => scene.masterOf(name)!)) {
+        const isDeleted = await producer.deleteTopic(master, 'orders')
+        history.topicDeleted(master, 'orders', isDeleted)
+        await producer.createTopic(master, 'orders')
+      }
+    },
+  },
+]
+
+const CLUSTER_STEPS: readonly Step[] = [
+  {
+    text: 'expire',
+    kind: 'retention',
+    async perform({ scene }) {
+      scene.ledger.expireAll()
+      scene.world.clock.jumpWall(80 * HOUR_MS)
+      for (const { services } of scene.brokers) services?.store.deleteExpiredNow()
+      await scene.sleep(500)
+    },
+  },
+  {
+    text: 'shorten the retention of the master',
+    kind: 'retention',
+    isPossible: hasMasters,
+    async perform({ scene }) {
+      const { address } = scene.masterOf('broker-a')!.node
+      const setHours = (hours: string): Promise<unknown> =>
+        scene
+          .admin(scene.primary)
+          .brokers.setConfig({ brokerAddr: address }, new Map([['fileReservedTime', hours]]))
+      scene.ledger.expireAll()
+      scene.ledger.note('early retention')
+      await setHours('1')
+      scene.world.clock.jumpWall(2 * HOUR_MS)
+      scene.masterOf('broker-a')?.services!.store.deleteExpiredNow()
+      await scene.sleep(3000)
+      await setHours('72')
+    },
+  },
+  {
+    text: 'back up',
+    kind: 'restore',
+    isPossible: isWhole,
+    async perform({ scene }) {
+      for (const server of scene.servers) server.takeSnapshot()
+      await scene.backups.start()
+    },
+  },
+  {
+    text: 'restart all',
+    kind: 'process',
+    async perform({ scene }) {
+      await scene.stop(...scene.servers)
+      for (const server of scene.servers) server.resume()
+    },
+  },
+  { text: 'stop all', kind: 'process', perform: ({ scene }) => scene.stop(...scene.servers) },
+  {
+    text: 'empty the test cluster',
+    kind: 'empty',
+    isPossible: (history) => isWhole(history) && history.scene.ledger.circumstances.size === 0,
+    async perform(history) {
+      const { scene } = history
+      await scene.stop(...scene.servers)
+      for (const { volume } of scene.brokers)
+        for (const name of ['commitlog', 'consumequeue', 'index']) volume.remove(`${ROOT}/${name}`)
+      scene.ledger.expireAll()
+      for (const server of scene.servers) server.resume()
+    },
+  },
+  {
+    text: 'heal',
+    kind: 'link',
+    isPossible: ({ scene }) => scene.cuts.size > 0,
+    perform: ({ scene }) => scene.heal(),
+  },
+  {
+    text: 'wait for 11 minutes',
+    kind: 'wait',
+    // Longer than any wait for a replica. The heartbeats of a Raft group would take most of the explorer's time.
+    isPossible: ({ scene }) => !isGroup(scene.layout) && scene.servers.some(({ isDown }) => isDown),
+    perform: ({ scene }) => scene.sleep(660_000),
+  },
+  { text: 'follow the advice', kind: 'advice', perform: (history) => followAdvice(history, false) },
+]
+
+function processSteps(name: string, hasPeers: boolean): Step[] {
+  const isDown = ({ scene }: History): boolean => scene.server(name).isDown
+  const isRunning = (history: History): boolean => !isDown(history)
+  const isolation: Step = {
+    text: `cut the links of ${name}`,
+    kind: 'link',
+    isPossible: ({ scene }) => !scene.cuts.has(name),
+    perform({ scene }) {
+      const others = scene.servers.filter((one) => one.name !== name)
+      scene.cuts.add(name)
+      scene.world.network.partition(
+        [scene.server(name).address],
+        others.map(({ address }) => address),
+      )
+    },
+  }
+  return [
+    {
+      text: `stop ${name}`,
+      kind: 'stop',
+      isPossible: isRunning,
+      perform: ({ scene }) => scene.stop(scene.server(name)),
+    },
+    {
+      text: `kill ${name}`,
+      kind: 'process',
+      isPossible: isRunning,
+      perform({ scene }) {
+        scene.ledger.note('kill')
+        scene.server(name).kill()
+      },
+    },
+    {
+      text: `start ${name}`,
+      kind: 'start',
+      isPossible: isDown,
+      perform: ({ scene }) => scene.server(name).resume(),
+    },
+    {
+      text: `restart ${name}`,
+      kind: 'process',
+      isPossible: isRunning,
+      perform: ({ scene }) => scene.whileStopped(scene.server(name), () => {}),
+    },
+    {
+      text: `check the store of ${name}`,
+      kind: 'advice',
+      isPossible: ({ scene }) => !scene.server(name).isWitness,
+      perform: (history) =>
+        history.scene.whileStopped(history.scene.server(name), () =>
+          followOfflineAdvice(history, history.scene.server(name)),
+        ),
+    },
+    ...(hasPeers ? [isolation] : []),
+  ]
+}
+
+/** "A master is lost for good". The old master stays down, and starts as a slave later. */
+function promotion(name: string): Step {
+  return {
+    text: `promote ${name}`,
+    kind: 'roles',
+    isPossible: ({ scene }) => scene.server(name).values.brokerRole === 'SLAVE',
+    async perform({ scene }) {
+      const slave = scene.server(name)
+      const master = scene.at('a').find((one) => one !== slave)!
+      const brokerRole = topologyOf(scene.layout) === 'sync' ? 'SYNC_MASTER' : 'ASYNC_MASTER'
+      await scene.stop(master, slave)
+      scene.ledger.note('failover')
+      Object.assign(master.values, { brokerRole: 'SLAVE', brokerId: 1 })
+      Object.assign(slave.values, { brokerRole, brokerId: 0 })
+      slave.resume()
+    },
+  }
+}
+
+const SITE_STEPS: readonly Step[] = [
+  {
+    text: 'cut the link between the sites',
+    kind: 'link',
+    isPossible: ({ scene }) => !scene.cuts.has('sites'),
+    perform({ scene }) {
+      const [a, b] = scene.sites.map((site) => [
+        nameServerOf(site),
+        ...scene.at(site).map(({ address }) => address),
+      ])
+      scene.cuts.add('sites')
+      scene.world.network.partition(a!, b!)
+    },
+  },
+  ...(['a', 'b'] as const).flatMap((site): Step[] => [
+    {
+      text: `kill site ${site}`,
+      kind: 'sites',
+      isPossible: ({ scene }) => scene.at(site).some(({ isDown }) => !isDown),
+      perform({ scene }) {
+        scene.ledger.note('kill')
+        for (const server of scene.at(site)) server.kill()
+      },
+    },
+    {
+      text: `start site ${site}`,
+      kind: 'start',
+      isPossible: ({ scene }) => scene.at(site).some(({ isDown }) => isDown),
+      perform({ scene }) {
+        for (const server of scene.at(site)) server.resume()
+      },
+    },
+    ...[false, true].map(
+      (acceptsLoss): Step => ({
+        text: `switch to ${site}${acceptsLoss ? ' with loss' : ''}`,
+        kind: 'sites',
+        isPossible: ({ scene }) => scene.primary !== site,
+        perform: (history) => history.switchTo(site, acceptsLoss),
+      }),
+    ),
+  ]),
+]
+
+const APACHE_STEPS: readonly Step[] = [null, 'orders'].map((topic) => ({
+  text: topic === null ? 'run on Apache' : 'delete the topic on Apache',
+  kind: 'apache',
+  // The manual asks for repaired stores, and for slaves that have caught up.
+  isPossible: (history) =>
+    isWhole(history) && !history.scene.ledger.has('fault', 'rollback', 'failover'),
+  async perform(history) {
+    const { scene } = history
+    const masters = scene.servers.filter(({ isMaster }) => isMaster)
+    await scene.stop(...scene.servers)
+    for (const { volume } of scene.brokers) runApache(volume, topic)
+    if (topic !== null) for (const master of masters) history.topicDeleted(master, topic, true)
+    for (const server of scene.servers) server.resume()
+  },
+}))
