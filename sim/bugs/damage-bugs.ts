@@ -19,9 +19,9 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     seed: 30,
     rule: /^missing:/,
     what: 'a missing or truncated commit log file is not requested from the replicas',
-    file: `${STORE}/recovery/missing-files.ts`,
-    find: 'if (damaged.length === 0 || (!hasReplicas && damaged.some(isRefused))) return []',
-    replace: 'return []',
+    file: `${STORE}/recovery/plan-open.ts`,
+    find: 'const repaired = isRefused ? [] : damaged',
+    replace: 'const repaired = []',
   },
   {
     name: 'crashed-store-starts-without-log',
@@ -29,8 +29,8 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     seed: 10,
     rule: /reuses the offset/,
     what: 'a crashed single master starts without its log, and reuses queue offsets',
-    file: `${STORE}/lifecycle/open-store.ts`,
-    find: 'if (refusal !== null) throw refusal',
+    file: `${STORE}/recovery/plan-open.ts`,
+    find: 'if (refusal !== null) return { refusal }',
     replace: '',
   },
   {

@@ -94,7 +94,11 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     disk,
     clock,
     log,
-    hasSlaves,
+    role: () => {
+      if (isRaft) return 'member'
+      if (!isSingle()) return 'replicated'
+      return hasSlaves() === null ? 'unknown' : 'alone'
+    },
     deletedEnd: (topic) => memory.deleted.endOf(topic),
     beforeLoss: (ranges) => missingLog.add(isSingle() ? ranges : []),
     ...raftHooks,

@@ -98,7 +98,7 @@ export {
   UnreadableRecords,
   UnreadableWait,
 } from './read/unreadable-records.ts'
-export { findDamagedLogFiles, type LogFileDamage } from './recovery/missing-files.ts'
+export { isReplicated, type OpenRole } from './recovery/plan-open.ts'
 export type { FetchCopy } from './repair/range-copies.ts'
 export {
   type LogReplication,

@@ -1,13 +1,18 @@
-import { type Clock, TimeSlices } from '@apogee/env'
+import { type Clock, type Disk, TimeSlices } from '@apogee/env'
 import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
 import { readCheckedRanges } from '../commit-log/checked-ranges.ts'
 import { UNIT_SIZE } from '../consume-queue/layout.ts'
 import type { SumsTable } from '../consume-queue/sums-table.ts'
 import { checkRestoreEnded } from '../lifecycle/restored-store.ts'
 import { messageStoreDefaults } from '../options.ts'
-import { isRestored, missingEndError } from '../recovery/absent-log.ts'
-import { findDamagedLogFiles } from '../recovery/missing-files.ts'
+import {
+  damagedFiles,
+  forgetsCheckpoint,
+  planOpen,
+  type StoreFacts,
+} from '../recovery/plan-open.ts'
 import { StoppedLog } from '../recovery/stopped-log.ts'
+import { readStoreFacts } from '../recovery/store-facts.ts'
 import { checkIndex, type IndexCheckJob } from './check-index.ts'
 import { LogCheck } from './check-log.ts'
 import { checkBlocks, readSums } from './check-sums.ts'
@@ -62,15 +67,16 @@ export interface StoreCheckResult {
 export async function checkStore(job: StoreCheckJob): Promise<StoreCheckResult> {
   const disk = readOnlyDisk(job.disk)
   checkRestoreEnded(disk, job.root)
-  const log = openLog({ ...job, disk })
+  const facts = factsOf({ ...job, disk })
+  const log = openLog(disk, facts)
   try {
-    return await checkFiles({ ...job, disk }, log)
+    return await checkFiles({ ...job, disk }, facts, log)
   } finally {
     log.close()
   }
 }
 
-function openLog(job: StoreCheckJob): StoppedLog {
+function factsOf(job: StoreCheckJob): StoreFacts {
   const { disk, root } = job
   const folder = job.commitLogFolder ?? `${root}/commitlog`
   const { own } = readCheckpoints(disk, root)
@@ -79,25 +85,29 @@ function openLog(job: StoreCheckJob): StoppedLog {
     job.commitLogFileSize ??
     inferFileSize(disk, [folder], 1) ??
     messageStoreDefaults.commitLogFileSize
-  const [first] = findDamagedLogFiles(disk, {
-    root,
-    commitLogFolder: folder,
-    commitLogFileSize: size,
-  })
+  return readStoreFacts(disk, { root, commitLogFolder: folder, commitLogFileSize: size })
+}
+
+function openLog(disk: Disk, facts: StoreFacts): StoppedLog {
+  const { fileSize: size, folder, own } = facts
+  const [first] = damagedFiles(facts)
   // A log without files is empty if the checkpoint records its start and misses none.
   return new StoppedLog(disk, folder, size, first?.start ?? (own?.files && own.flushedThrough))
 }
 
-async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreCheckResult> {
+async function checkFiles(
+  job: StoreCheckJob,
+  facts: StoreFacts,
+  log: StoppedLog,
+): Promise<StoreCheckResult> {
   const { clock, disk, progress, root, signal, topics } = job
   const findings = new Findings()
   const ranges = new DamagedRanges(log, findings)
   const listed = listQueues({ disk, folder: `${root}/consumequeue` })
-  const files = { root, commitLogFolder: log.folder, commitLogFileSize: log.fileSize }
-  const isOlder = !disk.exists(`${root}/raft`) && isRestored(disk, files)
-  const last = readLastRun(disk, root, log, isOlder)
-  const refusal = isOlder ? null : missingEndError(disk, files)
-  if (refusal !== null)
+  const role = disk.exists(`${root}/raft`) ? 'member' : 'alone'
+  const last = readLastRun(disk, root, log, forgetsCheckpoint(facts, role))
+  const { refusal } = planOpen(facts, 'alone')
+  if (refusal?.code === 'STORE_LOG_MISSING')
     findings.note(`a broker without replicas does not start: ${refusal.message}`)
   const sums = readSums(disk, root, last, findings)
   const layout = layoutOf(job, listed, sums)

@@ -59,32 +59,10 @@ export class LogFiles {
   load(crashed: boolean): void {
     this.disk.makeFolder(this.folder)
     this.starts = []
-    const found = logFileStarts(this.disk, this.folder)
-    for (const [i, start] of found.entries()) {
-      const name = logFileName(start)
-      const size = this.disk.stat(this.pathOf(start))?.size ?? 0
-      const last = i === found.length - 1
-      // A crash between creating a file and setting its size leaves a short last file. Any other difference is another
-      // config. If such a file were accepted, it would get the new size, and the right config would not open it any more.
-      const mayBeShort = last && (crashed || size === 0)
-      if (size !== this.fileSize && !(mayBeShort && size < this.fileSize)) {
-        throw new ApogeeError(
-          'STORE_CONFIG_MISMATCH',
-          `${name} has ${size} bytes, but mappedFileSizeCommitLog is ${this.fileSize}: set it to the size of the files, or copy this file again if it was truncated`,
-        )
-      }
-      const previous = this.starts.at(-1)
-      if (
-        start % this.fileSize !== 0 ||
-        (previous !== undefined && start !== previous + this.fileSize)
-      ) {
-        throw new ApogeeError(
-          'STORE_CORRUPT',
-          `commit log file ${name} does not follow ${previous}: restore the missing files from ${this.pathOf((previous ?? 0) + this.fileSize)} on, or create each as an empty file of ${this.fileSize} bytes to continue without its messages`,
-        )
-      }
-      this.starts.push(start)
-    }
+    const found = listLogFiles(this.disk, this.folder)
+    const refusal = logFilesRefusal(this, found, crashed)
+    if (refusal !== null) throw new ApogeeError(refusal.code, refusal.message)
+    this.starts = found.map(({ start }) => start)
   }
 
   get empty(): boolean {
@@ -429,6 +407,43 @@ export function logFileStarts(disk: Disk, folder: string): number[] {
     .list(folder)
     .filter((name) => /^\d{20}$/.test(name))
     .map(Number)
+}
+
+export interface ListedFile {
+  readonly start: number
+  readonly size: number
+}
+
+/** Returns the commit log files in a folder, ascending. */
+export function listLogFiles(disk: Disk, folder: string): ListedFile[] {
+  return logFileStarts(disk, folder).map((start) => ({
+    start,
+    size: disk.stat(`${folder}/${logFileName(start)}`)?.size ?? 0,
+  }))
+}
+
+/** Returns why these files do not form a log, or null. `crashed`: the store was not closed cleanly. Without I/O. */
+export function logFilesRefusal(
+  { fileSize, folder }: { readonly folder: string; readonly fileSize: number },
+  files: readonly ListedFile[],
+  crashed: boolean,
+): { code: 'STORE_CONFIG_MISMATCH' | 'STORE_CORRUPT'; message: string } | null {
+  for (const [i, { size, start }] of files.entries()) {
+    const name = logFileName(start)
+    // A crash between creating a file and setting its size leaves a short last file. Any other difference is another
+    // config. If such a file were accepted, it would get the new size, and the right config would not open it any more.
+    const mayBeShort = i === files.length - 1 && (crashed || size === 0)
+    if (size > fileSize || (size < fileSize && !mayBeShort)) {
+      const message = `${name} has ${size} bytes, but mappedFileSizeCommitLog is ${fileSize}: set it to the size of the files, or copy this file again if it was truncated`
+      return { code: 'STORE_CONFIG_MISMATCH', message }
+    }
+    const previous = files[i - 1]?.start
+    if (start % fileSize !== 0 || (previous !== undefined && start !== previous + fileSize)) {
+      const message = `commit log file ${name} does not follow ${previous}: restore the missing files from ${folder}/${logFileName((previous ?? 0) + fileSize)} on, or create each as an empty file of ${fileSize} bytes to continue without its messages`
+      return { code: 'STORE_CORRUPT', message }
+    }
+  }
+  return null
 }
 
 /** Returns the error of a read at an offset that the log does not have (any more). */

@@ -1,20 +1,15 @@
 import { ApogeeError } from '@apogee/base'
 import { asPromise } from '@apogee/env'
-import { AbortFile } from '../checkpoint/abort-file.ts'
 import { markLock } from '../checkpoint/lock-mark.ts'
 import type { DamageReport } from '../damage-report.ts'
 import { prepareFolders } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
-import {
-  hasQueueFiles,
-  isRestored,
-  missingEndError,
-  skipAbsentLog,
-} from '../recovery/absent-log.ts'
-import { type LogFileDamage, recreateLogFiles } from '../recovery/missing-files.ts'
+import { hasQueueFiles } from '../recovery/absent-log.ts'
+import { readStoreFacts } from '../recovery/store-facts.ts'
+import { prepareFiles } from './prepare-files.ts'
 import { type Recovered, recoverStore } from './recover-store.ts'
 import { checkRestoreEnded } from './restored-store.ts'
-import { createStoredParts, hasReplicas, lockStore, type StoreDeps } from './store-parts.ts'
+import { createStoredParts, lockStore, roleOf, type StoreDeps } from './store-parts.ts'
 import { type OpenStore, wireStore } from './wire-store.ts'
 
 export function openStore(
@@ -26,6 +21,7 @@ export function openStore(
 ): OpenStore {
   const { clock, disk } = deps
   const startedMs = clock.monotonicMs()
+  // This refusal cannot wait for the plan, because a restore must find no new folder or lock.
   checkRestoreEnded(disk, options.root)
   const inside = ['commitlog', 'consumequeue', 'index', 'config'].map(
     (it) => `${options.root}/${it}`,
@@ -33,7 +29,8 @@ export function openStore(
   prepareFolders(disk, [options.root, options.commitLogFolder ?? options.root, ...inside])
   const lock = lockStore(disk, options.root)
   try {
-    const { absent, lostFiles } = settleLogFiles(options, deps)
+    const facts = readStoreFacts(disk, options)
+    const { absent, lostFiles } = prepareFiles(facts, roleOf(options, deps), deps)
     const stored = createStoredParts(options, deps, lock, damage)
     stored.queues.setDeletedTopics(deletedTopics)
     for (const { flaw, start } of lostFiles) if (flaw === 'missing') stored.files.recreated(start)
@@ -63,34 +60,6 @@ export function openStore(
     lock.release()
     throw error
   }
-}
-
-/** Deals with the commit log files that the checkpoint expects and the store lacks. */
-function settleLogFiles(
-  options: MessageStoreOptions,
-  deps: StoreDeps,
-): { absent: ReturnType<typeof skipAbsentLog>; lostFiles: LogFileDamage[] } {
-  const { disk, log } = deps
-  const { root } = options
-  const { crashed, isCopy } = new AbortFile(disk, root).read()
-  // A copy that lacks files is refused, because a better copy can be made.
-  if (isCopy) return { absent: null, lostFiles: [] }
-  // A Raft member must not forget how far it has acknowledged the log.
-  if (deps.control === undefined && isRestored(disk, options)) {
-    log.warn(
-      { event: 'store_restored', root },
-      'The commit log and the consume queues are older than the checkpoint, as after a restore; the store continues from their end',
-    )
-    disk.remove(`${root}/apogee.checkpoint`)
-    disk.syncDirectory(root)
-  }
-  const last = { crashed, hasReplicas: hasReplicas(options, deps) }
-  // A slave would discard its copy to follow a log that starts later.
-  const isAlone = !last.hasReplicas && deps.hasSlaves?.() !== null
-  const refusal = isAlone ? missingEndError(disk, options) : null
-  if (refusal !== null) throw refusal
-  const absent = isAlone ? skipAbsentLog(deps, options) : null
-  return { absent, lostFiles: recreateLogFiles(deps, options, last) }
 }
 
 /**

@@ -9,8 +9,16 @@ export const RESTORE_FOLDER = 'restoring'
 /** Throws STORE_RESTORE_INCOMPLETE while a restore runs on the store, and after one that was killed. */
 export function checkRestoreEnded(disk: Disk, root: string): void {
   if (!disk.exists(`${root}/${RESTORE_FOLDER}`)) return
-  const text = `a restore or conversion into ${root} has not finished: wait for it, or run \`apogee restore\` or \`apogee store convert\` again`
-  throw new ApogeeError('STORE_RESTORE_INCOMPLETE', text)
+  const { code, message } = restoreRefusal(root)
+  throw new ApogeeError(code, message)
+}
+
+export function restoreRefusal(root: string): {
+  code: 'STORE_RESTORE_INCOMPLETE'
+  message: string
+} {
+  const message = `a restore or conversion into ${root} has not finished: wait for it, or run \`apogee restore\` or \`apogee store convert\` again`
+  return { code: 'STORE_RESTORE_INCOMPLETE', message }
 }
 
 /**

@@ -13,6 +13,7 @@ import type { ControlListener } from '../dispatch/record-dispatcher.ts'
 import { IndexService } from '../index-file/index-service.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import type { LossDeps } from '../recovery/missing-files.ts'
+import { isReplicated, type OpenRole } from '../recovery/plan-open.ts'
 import { recordVerifier } from '../recovery/verify-record.ts'
 import { ReadScheduler } from '../schedule/read-scheduler.ts'
 
@@ -37,12 +38,18 @@ export interface StoreDeps extends LossDeps {
   consumedTo?: (topic: string, queueId: number) => number
   /** Returns where the log ended when a topic was last deleted. A repair must not put earlier records into its queues. */
   deletedEnd?: (topic: string) => number | undefined
-  /** For a master: whether a slave may have a copy of the log; null if that is unknown. Asked when the store opens. */
-  hasSlaves?: () => boolean | null
+  /** Asked when the store opens. By default, it follows from `control` and the option `replica`. */
+  role?: () => OpenRole
+}
+
+export function roleOf({ replica }: MessageStoreOptions, { control, role }: StoreDeps): OpenRole {
+  if (role !== undefined) return role()
+  if (control !== undefined) return 'member'
+  return replica ? 'replicated' : 'alone'
 }
 
 export function hasReplicas(options: MessageStoreOptions, deps: StoreDeps): boolean {
-  return options.replica || deps.control !== undefined || deps.hasSlaves?.() === true
+  return isReplicated(roleOf(options, deps))
 }
 
 /** The parts that stand for the files of a store. Recovery works with them alone. */

@@ -5,7 +5,8 @@ import { removeTree } from '../folders.ts'
 import type { MessageStore } from '../message-store.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { killed, openNew, ROOT, TestStore, testOptions } from '../testing/store-fixture.ts'
-import { findDamagedLogFiles } from './missing-files.ts'
+import { damagedFiles } from './plan-open.ts'
+import { readStoreFacts } from './store-facts.ts'
 
 const SIZE = 8192
 const BODIES = Array.from({ length: 60 }, (_, i) => `${i}`.padEnd(400, '.'))
@@ -111,12 +112,12 @@ for (const [fault, damage] of Object.entries(FAULTS)) {
   test(`${fault} is found without changing the stopped store`, async () => {
     const it = await filled()
     await it.close()
-    deepEqual(findDamagedLogFiles(it.world.disk, testOptions()), [])
+    deepEqual(damagedFiles(readStoreFacts(it.world.disk, testOptions())), [])
     damage(it.world.disk)
     const names = it.world.disk.list(`${ROOT}/commitlog`)
     // Only a check of the records finds zeros in a file of the right size.
     equal(
-      findDamagedLogFiles(it.world.disk, testOptions()).length > 0,
+      damagedFiles(readStoreFacts(it.world.disk, testOptions())).length > 0,
       !fault.includes('older version'),
     )
     deepEqual(it.world.disk.list(`${ROOT}/commitlog`), names)

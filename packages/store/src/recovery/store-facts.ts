@@ -1,0 +1,57 @@
+import type { Disk } from '@apogee/env'
+import { isBadPlace } from '../bad-place.ts'
+import { AbortFile } from '../checkpoint/abort-file.ts'
+import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
+import { hasApacheRun } from '../checkpoint/lock-mark.ts'
+import { listLogFiles, logFileName } from '../commit-log/log-files.ts'
+import { headsIn } from '../commit-log/record-heads.ts'
+import { readAt } from '../file-access.ts'
+import { RESTORE_FOLDER } from '../lifecycle/restored-store.ts'
+import type { MessageStoreOptions } from '../options.ts'
+import { hasQueueFiles, isRestored } from './absent-log.ts'
+import type { StoreFacts } from './plan-open.ts'
+
+/** The search for the last record of a truncated file covers the largest message. */
+const SEARCH_BYTES = 17 << 20
+
+type LogLayout = Pick<MessageStoreOptions, 'commitLogFileSize' | 'commitLogFolder' | 'root'>
+
+/** Reads the input of `planOpen`, and writes nothing. Looks at no queue of an intact store. Throws a DiskError. */
+export function readStoreFacts(disk: Disk, layout: LogLayout): StoreFacts {
+  const { commitLogFileSize: fileSize, root } = layout
+  const folder = layout.commitLogFolder ?? `${root}/commitlog`
+  const { crashed, isCopy } = new AbortFile(disk, root).read()
+  const { own } = readCheckpoints(disk, root)
+  const listed = listLogFiles(disk, folder)
+  // With a wrong setting, every file would look truncated.
+  const isSizeUsed = own?.files?.size === fileSize || listed.some(({ size }) => size === fileSize)
+  const files = listed.map(({ size, start }) =>
+    isSizeUsed && size < fileSize
+      ? { size, start, lastRecord: lastRecordOf(disk, folder, start, size) }
+      : { size, start },
+  )
+  const end = (files.at(-1)?.start ?? -fileSize) + fileSize
+  const place = { root, folder, fileSize, files, own }
+  return {
+    ...place,
+    isRestoring: disk.exists(`${root}/${RESTORE_FOLDER}`),
+    crashed,
+    isCopy,
+    isLossAccepted: crashed && disk.stat(`${root}/abort`)?.size === 0,
+    hasApacheRun: hasApacheRun(disk, root),
+    hasQueuesBeyondLog: end < (own?.flushedThrough ?? 0) && hasQueueFiles(disk, root),
+    isRestored: isRestored(disk, place),
+  }
+}
+
+/** Returns the log offset of the last record that begins in a file of `size` bytes; `start` if none is found. */
+function lastRecordOf(disk: Disk, folder: string, start: number, size: number): number {
+  const position = Math.max(0, size - SEARCH_BYTES)
+  try {
+    const bytes = readAt(disk, `${folder}/${logFileName(start)}`, position)
+    return headsIn(bytes, start + position).at(-1) ?? start
+  } catch (error) {
+    if (isBadPlace(error)) return start
+    throw error
+  }
+}
