@@ -25,6 +25,7 @@ const BROKER_ROOMS: readonly string[] = [
   'position',
   'name-servers',
   'replication',
+  'start',
   'handover',
   'limits',
   'delivery',

@@ -9,6 +9,7 @@ const SOURCES = 'packages/broker/src/'
 const ALLOWED: readonly string[] = [
   'config/',
   'replication/',
+  'start/',
   // Wiring, startup and shutdown.
   'broker.ts',
   'broker-addresses.ts',
@@ -16,6 +17,7 @@ const ALLOWED: readonly string[] = [
   'broker-replication.ts',
   'broker-services.ts',
   'broker-shutdown.ts',
+  'broker-start.ts',
   'broker-store.ts',
   // Registration and peer identity.
   'name-servers/broker-outer-api.ts',

@@ -17,8 +17,8 @@ export const STANDBY_BUGS: readonly PlantedBug[] = [
     simulator: 'standby',
     seed: 5,
     what: 'a promoted Raft founder does not rewind consumers that were ahead of it',
-    file: 'packages/broker/src/broker-replication.ts',
-    find: 'topics.takeOver()\n  logBreaks.markLoss()',
-    replace: 'topics.takeOver()',
+    file: 'packages/broker/src/start/plan-start.ts',
+    find: 'markLoss: isFounder || mayHaveLoss',
+    replace: 'markLoss: mayHaveLoss',
   },
 ]

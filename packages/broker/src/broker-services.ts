@@ -8,12 +8,12 @@ import { settleFileSizes } from './broker-file-sizes.ts'
 import type { MemoryServices } from './broker-memory.ts'
 import {
   type ReplicationServices,
-  reconcileTables,
   replicasOf,
   replicationServices,
   slaveService,
 } from './broker-replication.ts'
 import { withRetention } from './broker-retention.ts'
+import { runStart } from './broker-start.ts'
 import { type BaseServices, baseServices, type OpenedStore, openStore } from './broker-store.ts'
 import { flushTables } from './broker-tables.ts'
 import { BrokerUsers } from './broker-users.ts'
@@ -125,7 +125,7 @@ async function servicesOf(
   const { env, log } = deps
   const { clock } = env
   const { client, config, outer, peers, schedule, store, timers, topics } = base
-  const tailRecovery = await reconcileTables(base, opened.report, deps)
+  const tailRecovery = await runStart(base, opened.report, deps)
   const transactions = transactionService(base, deps)
   const groupStarts = new GroupStarts({ ...base, clock, log })
   const pop = popService(base, groupStarts, deps)

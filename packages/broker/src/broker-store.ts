@@ -4,7 +4,7 @@ import type { Disk } from '@apogee/env'
 import { isInRaftGroup, raftSnapshotFrom } from '@apogee/ha'
 import type { DelayLevels } from '@apogee/protocol'
 import { RemotingClient } from '@apogee/remoting'
-import { MessageStore, type RecoveryReport } from '@apogee/store'
+import { isReplicated, MessageStore, type OpenRole, type RecoveryReport } from '@apogee/store'
 import type { BrokerDeps, StartDeps } from './broker-deps.ts'
 import type { MemoryServices } from './broker-memory.ts'
 import { clientOptions, storeOptions } from './broker-options.ts'
@@ -18,7 +18,6 @@ import { type DeliveryLimits, ReceiveLimits } from './limits/receive-limits.ts'
 import { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
 import { OwnClaim } from './name-servers/own-claim.ts'
 import { PeerClient } from './peers/peer-client.ts'
-import type { RepairRole } from './persist/damage-policy.ts'
 import { checkFileSizes } from './persist/file-sizes.ts'
 import { dropLaterDeletions } from './persist/left-behind.ts'
 import { MissingLog } from './persist/missing-log.ts'
@@ -27,6 +26,12 @@ import { TableRepairs } from './persist/table-repairs.ts'
 import { SnapshotPlace } from './replication/raft/raft-references.ts'
 import { RaftTables } from './replication/raft/raft-tables.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
+import {
+  configuredRoleOf,
+  openRoleOf,
+  repairRoleOf,
+  type StoreRoleFacts,
+} from './start/start-roles.ts'
 import { TimerMessageService } from './timer/timer-message-service.ts'
 
 /** The store, its tables, and the clients for other servers. */
@@ -82,23 +87,16 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     controlsFrom: (): number => replayFrom(store, disk),
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
   }
-  const hasSlaves = (): boolean | null => {
-    const { copyHolders, slaves, wasSlave } = memory.replicaState
-    if (copyHolders.length > 0) return true
-    return wasSlave || slaves === null ? null : false
-  }
+  const configured = { ...configuredRoleOf(config.values), replicaState: memory.replicaState }
+  const role = (): OpenRole => openRoleOf({ ...configured, isSlave: options.replica })
   // A broker with replicas repairs its log instead of skipping it.
-  const isSingle = (): boolean => !isRaft && !options.replica && hasSlaves() !== true
+  const isSingle = (): boolean => !isReplicated(role())
   const missingLog = new MissingLog(options.root, { disk, log })
   const store: MessageStore = new MessageStore(options, {
     disk,
     clock,
     log,
-    role: () => {
-      if (isRaft) return 'member'
-      if (!isSingle()) return 'replicated'
-      return hasSlaves() === null ? 'unknown' : 'alone'
-    },
+    role,
     deletedEnd: (topic) => memory.deleted.endOf(topic),
     beforeLoss: (ranges) => missingLog.add(isSingle() ? ranges : []),
     ...raftHooks,
@@ -110,7 +108,8 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     ...common,
     repairRole: 'single',
   })
-  const tableDeps = { ...common, repairRole: repairRole(memory, disk) }
+  const isInGroup = isRaft && isInRaftGroup(raftFolder(options.root), disk)
+  const tableDeps = { ...common, repairRole: repairRoleOf(configured, isInGroup) }
   // Load deleted topics before the store opens: its recovery must not take their records for those of new topics.
   const earlyFiles = { replicaState, deleted: loadTable('deleted', memory.deleted, tableDeps) }
   checkFileSizes(store, log)
@@ -133,11 +132,16 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
   }
 }
 
-function repairRole({ config: { values }, replicaState }: MemoryServices, disk: Disk): RepairRole {
-  if (values.enableDLegerCommitLog)
-    return isInRaftGroup(raftFolder(values.storePathRootDir), disk) ? 'member' : 'single'
-  if (values.brokerRole === 'SLAVE') return 'slave'
-  return replicaState.slaves?.length ? 'master' : 'single'
+export function storeRoleFacts(base: BaseServices): StoreRoleFacts {
+  const { groups, replicaState, siteFile, store, topics } = base
+  const hasTopics = [...topics.all()].some(({ topicName }) => !topics.isSystemTopic(topicName))
+  return {
+    isFounder: siteFile.state.promotion === 'founder',
+    logEnd: store.maxPhysicalOffset,
+    hasUserTables: hasTopics || groups.hasUserGroups,
+    wasSlave: replicaState.wasSlave,
+    isConverted: replicaState.converted !== undefined,
+  }
 }
 
 /** A member that cannot verify all its files applies the control records again, from its last snapshot on. */

@@ -24,6 +24,7 @@ import { dropLaterDeletions } from './persist/left-behind.ts'
 import { decodeTable, deletedTopicTable } from './persist/tables.ts'
 import { ReplicaState } from './replication/replica-state.ts'
 import { replicaStateTable } from './replication/replica-tables.ts'
+import { type RoleFacts, repairRoleOf } from './start/start-roles.ts'
 import { DeletedTopics } from './topic/deleted-topics.ts'
 
 interface TableJob {
@@ -60,7 +61,8 @@ export class StoredTables {
     this.checksums = checksums
     this.remaining = new Set([...disk.list(`${root}/config`), ...checksums.names].sort())
     if (checksums.wasDamaged) this.add(checksums.path, reasonOf('corrupt'), 'start')
-    this.role = this.lastRole()
+    const last = this.lastRole()
+    this.role = repairRoleOf(last, last.isRaft)
     this.load('deletedTopics', (text) => deletedTopicTable(this.deleted).decode(text))
     if (dropLaterDeletions(this.deleted, checksums, this.job))
       this.notes.push(
@@ -80,13 +82,12 @@ export class StoredTables {
       )
   }
 
-  private lastRole(): RepairRole {
+  private lastRole(): RoleFacts {
     const { disk, root } = this.job
-    const state = new ReplicaState()
-    this.load('replicaState', (text) => replicaStateTable(state).decode(text))
-    if (this.checkRaft() && isInRaftGroup(raftFolder(root), disk)) return 'member'
-    if (state.wasSlave) return 'slave'
-    return state.slaves?.length ? 'master' : 'single'
+    const replicaState = new ReplicaState()
+    this.load('replicaState', (text) => replicaStateTable(replicaState).decode(text))
+    const isRaft = this.checkRaft() && isInRaftGroup(raftFolder(root), disk)
+    return { isRaft, isSlave: replicaState.wasSlave, replicaState }
   }
 
   /** Returns whether a state file is intact. */

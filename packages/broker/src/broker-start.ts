@@ -1,0 +1,219 @@
+// The driver of `planStart`: reads its facts, and runs its steps.
+
+import { ApogeeError, assert } from '@apogee/base'
+import { isInRaftGroup } from '@apogee/ha'
+import type { RecoveryReport } from '@apogee/store'
+import type { StartDeps } from './broker-deps.ts'
+import { recordCopies } from './broker-replication.ts'
+import { rewindProgress } from './broker-rewind.ts'
+import { type BaseServices, storeRoleFacts } from './broker-store.ts'
+import { flushTables } from './broker-tables.ts'
+import { raftFolder } from './config/raft-group.ts'
+import { apacheReplicaOf } from './handover/apache-replica.ts'
+import { boundOffsets, lowerOffsets } from './offset/bound-offsets.ts'
+import { advanceToProgress } from './replication/emptied-queues.ts'
+import { repairBeforeServing } from './replication/repair-before-serving.ts'
+import {
+  TailRecovery,
+  type TailRecoveryDeps,
+  type TailRecoveryResult,
+} from './replication/tail-recovery.ts'
+import { planStart, type StartFacts, type StartPlan, type StartStep } from './start/plan-start.ts'
+import { configuredRoleOf } from './start/start-roles.ts'
+import { recoverTopics } from './topic/topic-recovery.ts'
+
+/**
+ * Makes the tables fit the recovered log, and waits until the topics are on disk. A master first takes back what only
+ * its slaves have.
+ */
+export async function runStart(
+  base: BaseServices,
+  report: RecoveryReport,
+  deps: StartDeps,
+): Promise<TailRecoveryResult> {
+  const { config, replicaState, siteFile, store } = base
+  const facts: StartFacts = {
+    ...configuredRoleOf(config.values),
+    ...storeRoleFacts(base),
+    endMissing: report.endMissing,
+    isOlder: report.isOlder,
+    lacksQueueBounds: report.lacksQueueBounds,
+    tailRecovery: replicaState.tailRecovery,
+    isStandby: siteFile.isStandby,
+    hasOwnTail: siteFile.state.ownFrom >= 0,
+  }
+  const plan = planStart(facts)
+  const steps = new StartSteps(base, { ...deps, crashed: report.crashed, facts, plan })
+  for (const step of plan.steps) {
+    const running = steps[step]()
+    // Nothing may come between the steps that only change memory.
+    if (running instanceof Promise) await running
+  }
+  assert(store.options.replica === facts.isSlave, 'the start has left the store in another role')
+  assert(facts.isRaft || replicaState.wasSlave === facts.isSlave, 'the role is not recorded')
+  return steps.result
+}
+
+interface StepDeps extends StartDeps {
+  readonly crashed: boolean
+  readonly facts: StartFacts
+  readonly plan: StartPlan
+}
+
+/** The steps, whose order and conditions are in plan-start.ts. */
+class StartSteps implements Record<StartStep, () => Promise<void> | void> {
+  result: TailRecoveryResult = { recoversTail: false, truncation: null, haPort: null }
+  private readonly base: BaseServices
+  private readonly deps: StepDeps
+  private tailDeps: (BaseServices & TailRecoveryDeps) | null = null
+
+  constructor(base: BaseServices, deps: StepDeps) {
+    this.base = base
+    this.deps = deps
+  }
+
+  forgetConversion(): void {
+    this.base.replicaState.setConverted(undefined)
+  }
+
+  async detectConversion(): Promise<void> {
+    const { files, replicaState } = this.base
+    assert(replicaState.converted === undefined, 'a recorded conversion would be replaced')
+    replicaState.setConverted(apacheReplicaOf(this.base, this.deps.env.disk))
+    if (replicaState.converted !== undefined) await files.replicaState.saveSoon()
+  }
+
+  openIdentity(): void {
+    this.base.identity.open()
+  }
+
+  giveUpSlaveOffsets(): Promise<void> {
+    return this.base.repairs.end(false, ['slaveOffsets'])
+  }
+
+  giveUpRaftTables(): Promise<void> {
+    return this.base.repairs.end(false, ['queueLocks', 'offsetResets'])
+  }
+
+  dropReplicaOffsets(): void {
+    this.base.slaveOffsets.clear()
+    this.base.lockOwners.clear()
+  }
+
+  lowerOffsets(): void {
+    lowerOffsets(this.base.offsets, this.base.store)
+  }
+
+  takeOverTopics(): void {
+    this.base.topics.takeOver()
+  }
+
+  markLoss(): void {
+    this.base.logBreaks.markLoss()
+  }
+
+  async saveLoss(): Promise<void> {
+    await this.base.files.logBreaks.saveSoon()
+  }
+
+  async recoverTail(): Promise<void> {
+    const { base } = this
+    const { config, files, replicaState, store } = base
+    const { answer, env, facts, log } = this.deps
+    const end = store.maxPhysicalOffset
+    assert(end === facts.logEnd, 'the log has changed since the plan', end, facts.logEnd)
+    assert(replicaState.tailRecovery === facts.tailRecovery, 'the tail recovery has changed')
+    const flush = (): Promise<Error[]> => flushTables(files)
+    const copies = recordCopies(base, env, null)
+    // A lost file takes long to fetch, so that begins before a slave connects.
+    if (store.damageReport.open.some(({ kind }) => kind === 'log_file')) copies.serve(store)
+    this.tailDeps = { ...base, answer, copies, env, log, flush, endMissing: facts.endMissing }
+    this.result = await new TailRecovery(config, this.tailDeps).run()
+  }
+
+  /** Ends the repairs that no slave has completed. Rejects with CONFIG_FILE_DAMAGED instead of serving without a table. */
+  async giveUpRepairs(): Promise<void> {
+    if (this.result.truncation !== null) return
+    const { repairs } = this.base
+    const paths = repairs.unusable
+    if (paths.length === 0) return await repairs.end(false)
+    const message = `no slave has provided a copy of the damaged ${paths.join(', ')}: start a slave first, restore each file from a backup, or move it and its .bak file away to start without their content`
+    throw new ApogeeError('CONFIG_FILE_DAMAGED', message)
+  }
+
+  async repairQueueBounds(): Promise<void> {
+    assert(this.tailDeps !== null, 'queues are repaired before the tail recovery')
+    if (this.result.truncation !== null) return
+    const deps = { ...this.tailDeps, clock: this.deps.env.clock }
+    await repairBeforeServing(this.base.config.values.haTakeBackTimeout, deps)
+  }
+
+  advanceQueues(): void {
+    advanceToProgress(this.base, this.deps.log)
+  }
+
+  boundOffsets(): void {
+    assert(this.tailDeps !== null, 'offsets are bounded before the tail recovery')
+    boundOffsets(this.base.offsets, this.base.store)
+  }
+
+  recordStart(): void {
+    const { config, logBreaks, store } = this.base
+    const { crashed, env, facts, plan } = this.deps
+    logBreaks.started(
+      {
+        position: plan.divergedAt ?? store.maxPhysicalOffset,
+        atMs: env.clock.wallMs(),
+        kind: crashed ? 'kill' : 'unknown',
+      },
+      env.disk.fileId?.(`${config.values.storePathRootDir}/lock`) ?? null,
+      !facts.isSlave,
+    )
+  }
+
+  async recoverTopics(): Promise<void> {
+    const { env, log } = this.deps
+    await recoverTopics({ ...this.base, clock: env.clock, log })
+    await this.base.files.deleted.saveSoon()
+    await this.base.files.topics.saveSoon()
+  }
+
+  importTimers(): void {
+    this.base.timers.addApacheProgress()
+  }
+
+  rewindReturned(): Promise<void> {
+    const { base } = this
+    return base.missingLog.takeReturned(base.store, (range, saved) =>
+      rewindProgress(base, range, saved, this.deps.log),
+    )
+  }
+
+  /** Apache's checkpoint is replaced, so what it says must be in a file of this broker. */
+  async saveTimers(): Promise<void> {
+    const { files, timers } = this.base
+    if ((await files.timers.saveSoon()) === null) timers.forgetApacheFiles()
+  }
+
+  async joinGroupOffsets(): Promise<void> {
+    const { config, files, slaveOffsets } = this.base
+    slaveOffsets.join(isInRaftGroup(raftFolder(config.values.storePathRootDir), this.deps.env.disk))
+    await files.slaveOffsets.saveSoon()
+  }
+
+  recordRole(): void {
+    const { identity, replicaState } = this.base
+    const { isSlave, wasSlave } = this.deps.facts
+    assert(replicaState.wasSlave === wasSlave, 'the previous role has changed since the plan')
+    replicaState.started(isSlave, identity.replicaSetId !== null)
+  }
+
+  foundReplicaSet(): void {
+    this.base.identity.found()
+  }
+
+  async saveState(): Promise<void> {
+    const { identity, logBreaks, replicaState } = this.base.files
+    await Promise.all([replicaState, identity, logBreaks].map((one) => one.saveSoon()))
+  }
+}

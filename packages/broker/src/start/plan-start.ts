@@ -1,0 +1,112 @@
+// Decides, without I/O, how a starting broker makes its tables fit the recovered log.
+
+import type { RecoveryReport } from '@apogee/store'
+import type { PendingTailRecovery } from '../replication/replica-state.ts'
+import { type ConfiguredRole, type StoreRoleFacts, storeRoleOf } from './start-roles.ts'
+
+/** The state after the store has opened and the tables are loaded, before any step has changed it. */
+export interface StartFacts
+  extends ConfiguredRole,
+    StoreRoleFacts,
+    Pick<RecoveryReport, 'endMissing' | 'isOlder' | 'lacksQueueBounds'> {
+  readonly tailRecovery: PendingTailRecovery | null
+  readonly isStandby: boolean
+  /** A former primary whose log may have messages that the other site never had. */
+  readonly hasOwnTail: boolean
+}
+
+export interface StartPlan {
+  readonly steps: readonly StartStep[]
+  /**
+   * A master that has discarded its side of a divergence fills its log with other messages from here on, so the start
+   * counts from this offset. Otherwise null.
+   */
+  readonly divergedAt: number | null
+}
+
+/** See `stepsFor` for their order. */
+export type StartStep =
+  | 'advanceQueues'
+  | 'boundOffsets'
+  | 'detectConversion'
+  | 'dropReplicaOffsets'
+  | 'forgetConversion'
+  | 'foundReplicaSet'
+  | 'giveUpRaftTables'
+  | 'giveUpRepairs'
+  | 'giveUpSlaveOffsets'
+  | 'importTimers'
+  | 'joinGroupOffsets'
+  | 'lowerOffsets'
+  | 'markLoss'
+  | 'openIdentity'
+  | 'recordRole'
+  | 'recordStart'
+  | 'recoverTail'
+  | 'recoverTopics'
+  | 'repairQueueBounds'
+  | 'rewindReturned'
+  | 'saveLoss'
+  | 'saveState'
+  | 'saveTimers'
+  | 'takeOverTopics'
+
+export function planStart(facts: StartFacts): StartPlan {
+  const isDue = stepsFor(facts)
+  const steps = (Object.keys(isDue) as StartStep[]).filter((step) => isDue[step])
+  const hasDiverged = !facts.isSlave && facts.tailRecovery?.isChosen === true
+  return { steps, divergedAt: hasDiverged ? facts.logEnd : null }
+}
+
+/**
+ * All steps in the order in which they run, each with its condition. A conclusion is saved before the step that removes
+ * its evidence, so that a start after a crash has one of the two.
+ */
+function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
+  const { isRaft, isSlave, wasSlave } = facts
+  const isMaster = !isSlave
+  const keepsConversion = isRaft && facts.logEnd > 0
+  const mayHaveLoss =
+    isMaster && (facts.endMissing || facts.isOlder || wasSlave || facts.tailRecovery !== null)
+  // A promoted standby founds a Raft group like a master.
+  const isFounder = isSlave && facts.isFounder
+  const isStandby = isSlave && facts.isStandby
+  return {
+    forgetConversion: !keepsConversion,
+    // Before openIdentity, saveTimers and saveState, which remove the evidence of Apache's broker.
+    detectConversion:
+      isRaft && !(keepsConversion && facts.isConverted) && storeRoleOf(facts) !== 'empty',
+    openIdentity: true,
+    // Before recoverTail, which waits for the slaves while a repair is due. No replica has a copy of these tables.
+    giveUpSlaveOffsets: true,
+    giveUpRaftTables: !isRaft,
+    // Offsets that this broker accepted as a replica may count messages that the other site never had.
+    dropReplicaOffsets: isFounder || isStandby,
+    lowerOffsets: isFounder || (isStandby && facts.hasOwnTail),
+    // Before recoverTail, which compares the version of the topics with a slave's, and registers it.
+    takeOverTopics: isFounder || (isMaster && wasSlave),
+    markLoss: isFounder || mayHaveLoss,
+    // Before recoverTail, which removes the evidence: endMissing and the pending tail recovery.
+    saveLoss: mayHaveLoss,
+    recoverTail: isMaster,
+    // These two do nothing if recoverTail has asked for a restart, which tries the slaves again.
+    giveUpRepairs: isMaster,
+    repairQueueBounds: isMaster && facts.lacksQueueBounds,
+    // After the steps above, which can extend the log and replace the tables.
+    advanceQueues: isMaster || isFounder,
+    // After advanceQueues: the offsets of the broker's services are its input.
+    boundOffsets: isMaster,
+    recordStart: true,
+    recoverTopics: true,
+    // Before rewindReturned, which lowers the timers' progress.
+    importTimers: true,
+    rewindReturned: true,
+    saveTimers: true,
+    joinGroupOffsets: isRaft,
+    // This removes the evidence wasSlave. A Raft member does it later, once its Raft state has the previous role.
+    recordRole: !isRaft,
+    // After recoverTail, which can join a slave's replica set, and after recordRole, which asks whether there was one.
+    foundReplicaSet: isMaster,
+    saveState: true,
+  }
+}
