@@ -1,3 +1,4 @@
+import { assert } from '@apogee/base'
 import type { ConvertedMember } from '@apogee/ha'
 
 /** A slave whose log a master is going to copy, or has begun to. */
@@ -32,6 +33,8 @@ export class ReplicaState {
   converted: ConvertedMember | undefined
   private known: Set<number> | null = null
   private missedAtStart: readonly number[] = []
+  /** Null until `started`. A Raft member counts as a slave. */
+  private runsAs: 'master' | 'slave' | null = null
 
   /**
    * The brokerIds of the slaves that have followed this master, without those that were missing at its last start. Null
@@ -47,12 +50,15 @@ export class ReplicaState {
   }
 
   load(wasSlave: boolean, slaves: readonly number[] | null): void {
+    assert(this.runsAs === null, 'the replica state is loaded after the start')
     this.wasSlave = wasSlave
     this.known = slaves === null ? null : new Set(slaves)
   }
 
   /** Records that the broker starts in the role that its configuration names. */
   started(isSlave: boolean, hasReplicaSet: boolean): void {
+    assert(this.runsAs === null, 'the role is recorded twice')
+    this.runsAs = isSlave ? 'slave' : 'master'
     if (this.wasSlave === isSlave && this.known !== null) return
     this.origin = isSlave && !hasReplicaSet ? 'own' : 'unproven'
     this.wasSlave = isSlave
@@ -62,30 +68,35 @@ export class ReplicaState {
   }
 
   setConverted(converted: ConvertedMember | undefined): void {
+    assert(this.runsAs === null, 'a conversion is decided after the start')
     if (this.converted === converted) return
     this.converted = converted
     this.onChange()
   }
 
   follows(brokerId: number): void {
+    assert(this.runsAs !== 'slave', 'a slave records a follower', brokerId)
     if (this.known?.has(brokerId) === true) return
     this.known = new Set([...(this.known ?? []), brokerId])
     this.onChange()
   }
 
   compared(origin: LogOrigin): void {
+    assert(this.runsAs === 'slave', 'only a running slave compares its log with a master')
     if (origin === this.origin) return
     this.origin = origin
     this.onChange()
   }
 
   beginTailRecovery(tailRecovery: PendingTailRecovery): void {
+    assert(this.runsAs !== 'slave', 'a slave begins a tail recovery')
     this.tailRecovery = tailRecovery
     this.onChange()
   }
 
   /** Records that the end of the log is settled. A `missing` slave is waited for again only after it has followed again. */
   endTailRecovery(missing: readonly number[]): void {
+    assert(this.runsAs === null, 'a tail recovery ends after the start')
     this.missedAtStart = missing
     const known = this.slaves?.filter((id) => !missing.includes(id)) ?? []
     if (this.tailRecovery === null && known.length === this.known?.size) return
