@@ -3,7 +3,7 @@ import { StoredTables } from './check-tables.ts'
 
 /** Checks all files of a stopped broker, and writes nothing. Rejects as `checkStore` does. */
 export async function checkStoppedStore(
-  job: Omit<StoreCheckJob, 'topics'>,
+  job: Omit<StoreCheckJob, 'role' | 'topics'>,
 ): Promise<StoreCheckResult> {
   const tables = new StoredTables(job)
   const { deleted, sizes, topics } = tables
@@ -13,6 +13,7 @@ export async function checkStoppedStore(
     consumeQueueFileSize: job.consumeQueueFileSize ?? sizes?.mappedFileSizeConsumeQueue,
     indexSlots: job.indexSlots ?? sizes?.maxHashSlotNum,
     indexEntries: job.indexEntries ?? sizes?.maxIndexNum,
+    role: tables.openRole,
     topics: {
       deletedEnds: new Map(deleted.entries()),
       exists: (topic) => topics?.topicConfigTable.has(topic) === true,

@@ -14,6 +14,7 @@ import {
   ConfigFile,
   type Finding,
   isWellFormed,
+  type OpenRole,
   readOnlyDisk,
   reasonOf,
 } from '@apogee/store'
@@ -24,7 +25,7 @@ import { dropLaterDeletions } from './persist/left-behind.ts'
 import { decodeTable, deletedTopicTable } from './persist/tables.ts'
 import { ReplicaState } from './replication/replica-state.ts'
 import { replicaStateTable } from './replication/replica-tables.ts'
-import { type RoleFacts, repairRoleOf } from './start/start-roles.ts'
+import { openRoleOf, type RoleFacts, repairRoleOf } from './start/start-roles.ts'
 import { DeletedTopics } from './topic/deleted-topics.ts'
 
 interface TableJob {
@@ -44,6 +45,7 @@ export class StoredTables {
   readonly deleted: DeletedTopics = new DeletedTopics(() => Number.POSITIVE_INFINITY)
   readonly topics: TopicConfigSerializeWrapper | null
   readonly sizes: ReturnType<typeof decodeFileSizes> | null
+  readonly openRole: OpenRole
   private readonly job: TableJob
   private readonly checksums: ConfigChecksums
   /** The names of the files that are not loaded yet. */
@@ -62,6 +64,7 @@ export class StoredTables {
     this.remaining = new Set([...disk.list(`${root}/config`), ...checksums.names].sort())
     if (checksums.wasDamaged) this.add(checksums.path, reasonOf('corrupt'), 'start')
     const last = this.lastRole()
+    this.openRole = openRoleOf(last)
     this.role = repairRoleOf(last, last.isRaft)
     this.load('deletedTopics', (text) => deletedTopicTable(this.deleted).decode(text))
     if (dropLaterDeletions(this.deleted, checksums, this.job))

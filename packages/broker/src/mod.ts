@@ -20,7 +20,7 @@ export {
 export { isWitness, ownRaftHost, witnessIds } from './config/raft-group.ts'
 export { startRefusals } from './config/start-refusals.ts'
 export { checkRaftState } from './handover/apache-replica.ts'
-export { fileSizeProblems } from './handover/size-problems.ts'
+export { openProblems } from './handover/open-problems.ts'
 export { StoppedApacheStore } from './handover/stopped-apache-store.ts'
 export { storeProblems } from './handover/store-problems.ts'
 export { replicaDiskProblem } from './replication/replica-disk.ts'

@@ -98,7 +98,8 @@ export {
   UnreadableRecords,
   UnreadableWait,
 } from './read/unreadable-records.ts'
-export { isReplicated, type OpenRole } from './recovery/plan-open.ts'
+export { isReplicated, type OpenRefusal, type OpenRole, planOpen } from './recovery/plan-open.ts'
+export { readStoreFacts } from './recovery/store-facts.ts'
 export type { FetchCopy } from './repair/range-copies.ts'
 export {
   type LogReplication,

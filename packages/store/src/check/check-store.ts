@@ -8,6 +8,7 @@ import { messageStoreDefaults } from '../options.ts'
 import {
   damagedFiles,
   forgetsCheckpoint,
+  type OpenRole,
   planOpen,
   type StoreFacts,
 } from '../recovery/plan-open.ts'
@@ -37,6 +38,8 @@ export interface StoreCheckJob extends IndexCheckJob {
   readonly commitLogFileSize?: number | undefined
   readonly consumeQueueFileSize?: number | undefined
   readonly topics: KnownTopics
+  /** The role in which the store was last used; `alone` by default. */
+  readonly role?: OpenRole
   /** Called with the bytes of the log that are done, and with their total. */
   readonly progress?: (done: number, total: number) => void
 }
@@ -104,11 +107,11 @@ async function checkFiles(
   const findings = new Findings()
   const ranges = new DamagedRanges(log, findings)
   const listed = listQueues({ disk, folder: `${root}/consumequeue` })
-  const role = disk.exists(`${root}/raft`) ? 'member' : 'alone'
+  const { role = 'alone' } = job
   const last = readLastRun(disk, root, log, forgetsCheckpoint(facts, role))
-  const { refusal } = planOpen(facts, 'alone')
-  if (refusal?.code === 'STORE_LOG_MISSING')
-    findings.note(`a broker without replicas does not start: ${refusal.message}`)
+  const { refusal } = planOpen(facts, role)
+  if (refusal !== null)
+    findings.note(`the broker does not start in its last role: ${refusal.code}: ${refusal.message}`)
   const sums = readSums(disk, root, last, findings)
   const layout = layoutOf(job, listed, sums)
   const queues = new QueueCheck({ layout, log, last, ranges, findings, topics, sums }, listed)

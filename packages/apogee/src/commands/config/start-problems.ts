@@ -1,5 +1,5 @@
 import { silentLogger } from '@apogee/base'
-import { fileSizeProblems } from '@apogee/broker'
+import { openProblems } from '@apogee/broker'
 import { nodeEnv } from '@apogee/env/node'
 import { type BrokerSettings, brokerSettings } from '../../config/broker-settings.ts'
 import { type FileRole, isTlsFile } from '../../config/file-role.ts'
@@ -24,19 +24,20 @@ export async function startProblems(
   const sources = { path, flags: [], environment }
   const proxy = role === 'proxy' ? proxySettings(sources) : null
   const { problems } =
-    proxy ?? (role === 'broker' ? withFileSizes(brokerSettings(sources)) : namesrvSettings(sources))
+    proxy ??
+    (role === 'broker' ? withOpenProblems(brokerSettings(sources)) : namesrvSettings(sources))
   const tls = tlsSettings(proxy === null ? {} : proxyTlsFlags(proxy), all)
   const unused = await logUnusedVariables(all, role, silentLogger)
   return [...problems, ...tls.problems, ...unused, ...differingDefaults(role, path, all)]
 }
 
 /** A start finds these problems only when it opens the store. */
-function withFileSizes({ config, origins, problems }: BrokerSettings): {
+function withOpenProblems({ config, origins, problems }: BrokerSettings): {
   problems: PlacedProblem[]
 } {
-  const sizes = fileSizeProblems(config, nodeEnv()).map((problem) => ({
+  const found = openProblems(config, nodeEnv()).map((problem) => ({
     ...problem,
     origin: origins.get(problem.key) ?? null,
   }))
-  return { problems: [...problems, ...sizes] }
+  return { problems: [...problems, ...found] }
 }

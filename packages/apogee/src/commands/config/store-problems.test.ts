@@ -75,6 +75,7 @@ const CASES: [title: string, files: Files, expected: string, settings?: string][
     'info STORE_ROLLBACK_NOTE',
   ],
   ['a commit log in another directory', QUEUE, REFUSED],
+  ['an unfinished restore', { 'restoring/manifest': '' }, 'error STORE_RESTORE_INCOMPLETE'],
   ['another timer log size', { [`timerlog/${FIRST}`]: 'x' }, UNUSED],
   ['coarse timers', { timerwheel: '' }, UNUSED, 'timerPrecisionMs=5000'],
   ['another commit log size', { [`commitlog/${FIRST}`]: 'x' }, MISMATCH],
