@@ -1,9 +1,10 @@
 // The tables of the broker, which are files in the folder config/ of the store. This file says when each of them is saved.
 
-import type { Logger } from '@apogee/base'
+import { assert, type Logger } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
 import type { ConfigFile, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from './config/broker-config.ts'
+import { isStoreFile } from './handover/store-files.ts'
 import { offsetSaveDelayMs } from './offset/save-delay.ts'
 import { damagePolicy, type RepairRole } from './persist/damage-policy.ts'
 import type { LastBackup } from './persist/last-backup.ts'
@@ -145,6 +146,7 @@ export function loadTable<Name extends keyof AllOwners>(
 ): TableFile {
   const { after, delayMs, format, isProgress, watch } = TABLES[name]
   const table = format(owner)
+  assert(isStoreFile(`config/${table.name}.json`), 'the table is not in STORE_FILES', table.name)
   const onError = (error: Error): void => {
     log.error(
       { event: 'table_file_failed', table: table.name, err: error },

@@ -8,7 +8,6 @@ import { decodeTable } from '../persist/tables.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { topicUpdate } from '../testing/requests.ts'
 import { currentOffsets } from './current-offsets.ts'
-import { APACHE_FILES, APOGEE_FILES } from './store-files.ts'
 
 const LMQ = '/store/config/lmqConsumerOffset.json'
 const PLAIN = '/store/config/consumerOffset.json'
@@ -140,13 +139,4 @@ test('in a copy without modification times, the setting or the progress decides'
   equal(currentOffsets({ ...copied, lead: -1 }), 'plain')
   equal(currentOffsets({ ...copied, lead: 1 }), 'lmq')
   equal(currentOffsets({ ...copied, lead: -1, hasApogeeRun: false }), 'lmq-only')
-})
-
-test('every table of the broker is a known file', async () => {
-  const { files } = (await new BrokerWorld(1).start()).services!
-  const paths = Object.values(files).map(({ name }) => `config/${name}.json`)
-  deepEqual(
-    paths.filter((path) => !(path in APACHE_FILES || path in APOGEE_FILES)),
-    [],
-  )
 })

@@ -1,5 +1,5 @@
-// Every file and directory that Apache RocketMQ 4.9 to 5.5 writes into a store, and Apogee's own files in config/.
-// docs/reference/apache-stores.md describes them for operators.
+// Every file and directory that Apache RocketMQ 4.9 to 5.5 writes into a store, and those that only Apogee writes.
+// The start, `store check` and `config check` use this list. docs/reference/apache-stores.md describes Apache's files.
 
 import { isLiteQueue, type JsonValue } from '@apogee/protocol'
 import { keysToStartWithout } from '../config/refused-keys.ts'
@@ -24,10 +24,11 @@ const SHARED: readonly Inspect[] = []
 /** The file has statistics, caches or details of its own broker, which the other does not need. */
 const PRIVATE: readonly Inspect[] = []
 
-export const APACHE_FILES: Readonly<Record<string, readonly Inspect[]>> = {
+const APACHE_FILES: Readonly<Record<string, readonly Inspect[]>> = {
   abort: SHARED,
   checkpoint: SHARED,
   commitlog: SHARED,
+  config: SHARED,
   index: SHARED,
   lock: SHARED,
   consumequeue: [queuesWithoutLog, rocksDbQueues, lightQueues, newRetryTopics],
@@ -70,7 +71,26 @@ export const APACHE_FILES: Readonly<Record<string, readonly Inspect[]>> = {
   'config/acls': [apacheUsers],
 }
 
-export const APOGEE_FILES: Readonly<Record<string, readonly Inspect[]>> = {
+const APOGEE_FILES: Readonly<Record<string, readonly Inspect[]>> = {
+  'apogee.checked': PRIVATE,
+  'apogee.checkpoint': PRIVATE,
+  'apogee.index': PRIVATE,
+  'apogee.probe': PRIVATE,
+  'apogee.queues': PRIVATE,
+  'apogee.raft': PRIVATE,
+  'apogee.rehearsal': PRIVATE,
+  'apogee.tables': PRIVATE,
+  audit: PRIVATE,
+  'consumequeue.discarded': PRIVATE,
+  'converted.tmp': PRIVATE,
+  damaged: PRIVATE,
+  diverged: PRIVATE,
+  'index.discarded': PRIVATE,
+  'lock.owner': PRIVATE,
+  namesrv: PRIVATE,
+  raft: PRIVATE,
+  restoring: PRIVATE,
+  secrets: PRIVATE,
   'config/deletedGroups.json': PRIVATE,
   'config/deletedTopics.json': PRIVATE,
   'config/fileAges.json': PRIVATE,
@@ -97,6 +117,17 @@ export const APOGEE_FILES: Readonly<Record<string, readonly Inspect[]>> = {
         'offset resets or deletions: an Apache broker delivers the pending retries that they dropped',
       ),
   ],
+}
+
+/** By their paths below the store's root. */
+export const STORE_FILES: ReadonlyMap<string, readonly Inspect[]> = new Map(
+  Object.entries({ ...APACHE_FILES, ...APOGEE_FILES }),
+)
+
+/** Whether an entry of the root or of config/ belongs to Apogee or Apache, or is a copy that they keep of such a file. */
+export function isStoreFile(path: string): boolean {
+  const original = path.replace(/(\.(bak|tmp|(damaged|rejected)(\.\d)?))+$/, '')
+  return STORE_FILES.has(path) || STORE_FILES.has(original)
 }
 
 function warning(text: string): Finding {

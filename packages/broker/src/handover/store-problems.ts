@@ -2,10 +2,9 @@ import type { Disk } from '@apogee/env'
 import type { ConfigProblem } from '@apogee/remoting'
 import { readOnlyDisk } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { APACHE_FILES, APOGEE_FILES, type Finding } from './store-files.ts'
+import { type Finding, isStoreFile, STORE_FILES } from './store-files.ts'
 import { StoreView } from './store-view.ts'
 
-const KNOWN = new Map([...Object.entries(APACHE_FILES), ...Object.entries(APOGEE_FILES)])
 const UNKNOWN_FILES_MAX = 20
 
 type Problem = Pick<ConfigProblem, 'code' | 'message' | 'severity'>
@@ -14,7 +13,7 @@ type Problem = Pick<ConfigProblem, 'code' | 'message' | 'severity'>
 export function storeProblems(config: BrokerConfig, disk: Disk): ConfigProblem[] {
   const store = new StoreView(config, readOnlyDisk(disk))
   const problems = attempt(`${store.root}/config`, () => unknownFiles(store))
-  for (const [path, inspections] of store.has('') ? KNOWN : []) {
+  for (const [path, inspections] of store.has('') ? STORE_FILES : []) {
     const fullPath = `${store.root}/${path}`
     const inspectAll = (): Problem[] =>
       store.has(path)
@@ -37,12 +36,7 @@ function problemsOf(path: string, finding: Finding | false): Problem[] {
 }
 
 function unknownFiles(store: StoreView): Problem[] {
-  const unknown = store
-    .list('config')
-    .filter(
-      (name) =>
-        !KNOWN.has(`config/${name.replace(/(\.(bak|tmp|(damaged|rejected)(\.\d)?))+$/, '')}`),
-    )
+  const unknown = store.list('config').filter((name) => !isStoreFile(`config/${name}`))
   const messages = unknown
     .slice(0, UNKNOWN_FILES_MAX)
     .map(

@@ -1,5 +1,6 @@
 // For tests in other packages: real NameServers and brokers on simulated machines, and hand-made requests to them.
 export { BackupMachine, FOLDER as BACKUP_FOLDER } from '../backup/testing/backup-machine.ts'
+export { isStoreFile } from '../handover/store-files.ts'
 export { isLeader } from '../replication/raft/testing/raft-brokers.ts'
 export { writeSteadily } from '../replication/raft/testing/steady-writer.ts'
 export { Stores } from '../replication/raft/testing/stores.ts'
