@@ -98,6 +98,7 @@ const APOGEE_FILES: Readonly<Record<string, readonly Inspect[]>> = {
   'config/lastBackup.json': PRIVATE,
   'config/logBreaks.json': PRIVATE,
   'config/logHoles.json': PRIVATE,
+  'config/missingLog.json': PRIVATE,
   'config/offsetResets.json': PRIVATE,
   'config/queueLocks.json': PRIVATE,
   'config/replicaState.json': PRIVATE,
