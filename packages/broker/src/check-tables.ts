@@ -19,6 +19,7 @@ import {
   reasonOf,
 } from '@apogee/store'
 import { raftFolder } from './config/raft-group.ts'
+import { isStoreFile } from './handover/store-files.ts'
 import { damagePolicy, type RepairRole } from './persist/damage-policy.ts'
 import { decodeFileSizes } from './persist/file-sizes.ts'
 import { dropLaterDeletions } from './persist/left-behind.ts'
@@ -61,7 +62,8 @@ export class StoredTables {
     })
     this.job = { ...job, disk }
     this.checksums = checksums
-    this.remaining = new Set([...disk.list(`${root}/config`), ...checksums.names].sort())
+    const known = disk.list(`${root}/config`).filter((name) => isStoreFile(`config/${name}`))
+    this.remaining = new Set([...known, ...checksums.names].sort())
     if (checksums.wasDamaged) this.add(checksums.path, reasonOf('corrupt'), 'start')
     const last = this.lastRole()
     this.openRole = openRoleOf(last)

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { removeTree } from '@apogee/store'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
+import { damagedFiles, write } from '../replication/testing/table-damage.ts'
 import { isStoreFile } from './store-files.ts'
 import { storeProblems } from './store-problems.ts'
 
@@ -23,6 +24,20 @@ test('a master that has run without its log has no unknown file', async () => {
     disk.list('/store').filter((name) => !isStoreFile(name)),
     [],
   )
+})
+
+test('a file that no broker reads is unknown to `config check`, and no damage to `store check`', async () => {
+  const pair = new ReplicaPair(1)
+  const { master } = pair
+  await pair.startMaster()
+  await master.stop()
+  write(master, '/store/config/notes.json', Buffer.from('{'))
+  const problems = storeProblems(BrokerConfig.of(master.values), master.simHost.disk)
+  deepEqual(
+    problems.map(({ code }) => code),
+    ['STORE_FILE_UNKNOWN'],
+  )
+  deepEqual(damagedFiles(master), [])
 })
 
 // This finds files that a broker writes only in rare situations.
