@@ -134,7 +134,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 44,
     what: 'messages that a new leader does not have stay in the log (rocketmq#10666)',
     file: `${STORE}/raft-log.ts`,
-    find: 'this.parts.log.truncate(to, done)',
+    find: "shortenLog(this.parts, { cause: 'uncommitted', log: this.parts.log, at: to, done })",
     replace: 'done()',
   },
   {

@@ -4,6 +4,7 @@ import { RecordDraft } from './commit-log/record-draft.ts'
 import { rollBackOffsets } from './commit-log/tail.ts'
 import type { OpenStore } from './lifecycle/wire-store.ts'
 import type { LogReplication } from './replication/log-replication.ts'
+import { shortenLog } from './shorten-log.ts'
 
 const NO_HOST = new Uint8Array(4)
 
@@ -106,6 +107,6 @@ export class RaftLog {
 
   /** See CommitLog.truncate. */
   truncate(to: number, done: () => void): void {
-    this.parts.log.truncate(to, done)
+    shortenLog(this.parts, { cause: 'uncommitted', log: this.parts.log, at: to, done })
   }
 }

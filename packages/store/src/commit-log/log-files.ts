@@ -321,6 +321,16 @@ export class LogFiles {
     this.starts = []
   }
 
+  /** Removes the oldest file first. */
+  removeAll(): void {
+    this.closeAll()
+    for (const start of this.starts.splice(0)) {
+      this.disk.remove(this.pathOf(start))
+      // A power cut may bring removed files back, but must not leave a gap between files.
+      this.disk.syncDirectory(this.folder)
+    }
+  }
+
   modifiedMs(start: number): number {
     return this.disk.stat(this.pathOf(start))?.modifiedMs ?? 0
   }

@@ -14,6 +14,7 @@ import { decideRetention, type RetentionDecision } from '../retention/retention.
 import { RetentionWatch } from '../retention/retention-watch.ts'
 import { ReadFor } from '../schedule/read-owner.ts'
 import type { ReadScheduler } from '../schedule/read-scheduler.ts'
+import { shortenLog } from '../shorten-log.ts'
 import type { StoreLogger } from '../store-logger.ts'
 
 const ACK_TICK_MS = 100
@@ -230,7 +231,7 @@ export class Maintenance {
       { event: 'log_start_moved', from: files.minOffset, to: offset },
       'The commit log now starts after its missing oldest files, whose messages are lost on this broker',
     )
-    while (files.minOffset < offset) this.removals.pending.add(files.dropFirst())
+    while (files.minOffset < offset) this.dropFirst('lost')
     reader.forget(files.minOffset)
     queues.setLogRange(files.minOffset, commitLog.confirmed)
     this.removals.run(() => this.afterRemoval())
@@ -294,8 +295,7 @@ export class Maintenance {
   private removeFirst(forced: boolean): void {
     const { files, log } = this.deps
     const start = files.minOffset
-    files.isExpiring = true
-    this.removals.pending.add(files.dropFirst())
+    this.dropFirst('expired')
     const needed = start + files.fileSize > this.retainedFrom
     if (needed) {
       log.warn(
@@ -308,6 +308,11 @@ export class Maintenance {
         'Retention has deleted a commit log file',
       )
     }
+  }
+
+  private dropFirst(cause: 'expired' | 'lost'): void {
+    const { deps, removals } = this
+    shortenLog({ deps, files: deps.files, options: deps.options }, { cause, removals })
   }
 
   private retry(delayMs: number): void {

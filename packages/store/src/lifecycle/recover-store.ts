@@ -8,9 +8,8 @@ import { checkCopy, findZeroedEnd, isSeam, lacksLastFiles } from '../recovery/in
 import type { LogFileDamage } from '../recovery/missing-files.ts'
 import { planRecovery, type RecoveryPlan } from '../recovery/plan-recovery.ts'
 import { type RecoveredLog, type RecoverLogOptions, recoverLog } from '../recovery/recover-log.ts'
-import { setAside } from '../recovery/set-aside.ts'
 import { storeTimeNow } from '../recovery/verify-record.ts'
-import { keepTornTail } from '../repair/keep-damaged.ts'
+import { shortenLog } from '../shorten-log.ts'
 import { keepEnds, loadSums } from './load-sums.ts'
 import { LoweredCheckpoint } from './lowered-checkpoint.ts'
 import { indexFits } from './stale-files.ts'
@@ -139,11 +138,15 @@ export function recoverStore(
   deps.beforeLoss?.([...zeroed, ...recovered.damaged])
   keepEnds(parts, ends, recovered)
   if (last.failed) rewriteIntactParts(files, plan.durableThrough, recovered)
-  // After a crash, the checkpoint shows that the records behind the end were not synced.
-  const hasRest = (own === null || !crashed) && keepRest(parts, recovered)
-  const wasTruncated = crashed || hasRest || own?.logEnd !== recovered.end
-  if (crashed) keepTornTail({ ...deps, root: options.root }, files, recovered)
-  if (wasTruncated) files.truncateAt(recovered.end, sync)
+  const { isChanged: wasTruncated } = shortenLog(parts, {
+    cause: 'recovered',
+    recovered,
+    crashed,
+    // After a crash, the checkpoint shows that the records behind the end were not synced.
+    mayHaveRest: own === null || !crashed,
+    isKnownEnd: own?.logEnd === recovered.end,
+    sync,
+  })
   if (sync && plan.durableThrough < recovered.end) files.syncFrom(plan.durableThrough)
   queues.setLogRange(files.minOffset, recovered.end)
   // The deletions concern recovered records only. New records may use the same topic names.
@@ -199,16 +202,6 @@ function replayLog(
     return seam
   }
   return { ...recoverLog(files, queues, dispatcher, { ...plan, bridge }, deps.log), holes }
-}
-
-/** Saves the files that have records behind the end of the log. Returns whether there are any. */
-function keepRest(parts: StoredParts, { end, endDoubtful }: RecoveredLog): boolean {
-  const { deps, files } = parts
-  const hasRecords = (start: number): boolean =>
-    start > end ? storeTimeNow(files, start) >= 0 : endDoubtful && start === files.startOf(end)
-  const starts = files.fileStarts().filter(hasRecords)
-  if (starts.length > 0) setAside(parts, deps, starts)
-  return starts.length > 0
 }
 
 function warnIfMaybeInUse({ deps, files, lock, options }: StoredParts): void {

@@ -8,6 +8,7 @@ import { copyRange } from '../file-access.ts'
 import { folderOf, removeTree } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { storeTimeNow } from '../recovery/verify-record.ts'
+import { shortenLog } from '../shorten-log.ts'
 import { createStoredParts, lockStore, type StoreDeps, type StoredParts } from './store-parts.ts'
 
 /** The part of a log to cut off, and the file that keeps it. */
@@ -61,18 +62,15 @@ export async function discardClosedLog(
   const { root } = options
   const lock = lockStore(disk, root)
   try {
-    const { abort, files } = createStoredParts(options, deps, lock)
+    const parts = createStoredParts(options, deps, lock)
+    const { abort, files } = parts
     if (kept !== null) await backUpTail(disk, files, kept).finally(() => files.closeAll())
     if (!abort.read().crashed) abort.write(options.processId, false)
     for (const name of ['apogee.checkpoint', 'checkpoint', SUMS_FILE])
       disk.remove(`${root}/${name}`)
     disk.syncDirectory(root)
     for (const name of ['index', 'consumequeue']) discardFolder(disk, `${root}/${name}`)
-    for (const start of files.fileStarts()) {
-      disk.remove(files.pathOf(start))
-      // A power cut may bring removed files back, but must not leave a gap between files.
-      disk.syncDirectory(files.folder)
-    }
+    shortenLog(parts, { cause: 'given_up', at: null })
     log.warn(
       { event: 'log_discarded', keep: kept?.keep ?? null },
       'The commit log was discarded with its consume queues and key index; the store starts empty',
@@ -102,7 +100,7 @@ async function truncateLog(parts: StoredParts, cut: LogTruncation): Promise<void
     }
     await backUpTail(deps.disk, files, cut)
     await lowerCheckpoints(parts, cut.at)
-    files.truncateAt(cut.at, true)
+    shortenLog(parts, { cause: 'given_up', at: cut.at })
     deps.log.warn(
       { event: 'log_truncated', ...cut },
       'The commit log was truncated, and the removed tail was saved to a file',
