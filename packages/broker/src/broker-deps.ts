@@ -2,8 +2,8 @@ import type { ApogeeError, Logger } from '@apogee/base'
 import type { ConnectOptions, Env, TlsIdentity } from '@apogee/env'
 import type { AccessFacts } from '@apogee/protocol'
 import type { BrokerMachine } from './broker-options.ts'
+import type { Shortening } from './replication/shortening/plan-shortening.ts'
 import type { TailRecoveryDeps } from './replication/tail-recovery.ts'
-import type { LogTruncation } from './replication/truncate-diverged-log.ts'
 
 export interface BrokerDeps {
   env: Env
@@ -37,8 +37,8 @@ export interface BrokerDeps {
 
 /** The dependencies of the broker, with the callbacks that the services need while they are made. */
 export interface StartDeps extends BrokerDeps {
-  /** Restarts the broker in place, with its log truncated as given. */
-  diverged: (truncation: LogTruncation) => void
+  /** Restarts the broker in place, and shortens its log in between if there is a reason. */
+  restart: (shortening?: Shortening) => void
   /** See TailRecoveryDeps. */
   answer: TailRecoveryDeps['answer']
   /** The broker cannot keep its guarantees any more. */

@@ -40,7 +40,7 @@ export function replicationServices(
   deps: StartDeps,
 ): ReplicationServices {
   const { config, store } = base
-  const { diverged: truncateAndRestart, env, log } = deps
+  const { env, log, restart } = deps
   const agreesAfterRepair = (at: number): Promise<boolean> => copies.agreesAfterRepair(store, at)
   const probePath = `${config.values.storePathRootDir}/apogee.probe`
   const diskWatch = new DiskWatch(probePath, deps, store.replication)
@@ -53,7 +53,7 @@ export function replicationServices(
           haPort,
           recoversTail,
           agreesAfterRepair,
-          truncateAndRestart,
+          restart,
         })
       : joinRaftGroup(base, opened.raftTables, opened, { ...deps, diskWatch })
   const { raft } = ha

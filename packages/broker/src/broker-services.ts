@@ -33,9 +33,10 @@ import { PositionGuard } from './position/position-guard.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
 import type { LogUsers } from './replication/log-users.ts'
 import type { MasterServices } from './replication/master-services.ts'
+import type { Shortening } from './replication/shortening/plan-shortening.ts'
+import { pruneDivergedTails } from './replication/shortening/saved-parts.ts'
 import type { SlaveService } from './replication/slave/slave-service.ts'
 import { Site } from './replication/standby/site.ts'
-import { type LogTruncation, pruneDivergedTails } from './replication/truncate-diverged-log.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { RecentSends } from './send/dedup/recent-sends.ts'
 import { TopicSpreader } from './topic/topic-spreader.ts'
@@ -63,7 +64,7 @@ export interface BrokerServices extends BaseServices, ReplicationServices {
   users: BrokerUsers
   crashed: boolean
   /** See TailRecoveryResult.cut. */
-  startTruncation: LogTruncation | null
+  startTruncation: Shortening | null
   site: Site
   /** Null on a master. */
   slave: SlaveService | null
@@ -186,10 +187,10 @@ async function servicesOf(
 
 function withSite(
   services: Omit<BrokerServices, 'metrics' | 'site'>,
-  { diverged, env, log }: StartDeps,
+  { env, log, restart }: StartDeps,
 ): BrokerServices {
   const flush = (): Promise<Error[]> => flushTables(services.files)
-  const site = new Site({ ...services, env, log, flush, restart: diverged })
+  const site = new Site({ ...services, env, log, flush, restart })
   return { ...services, site, metrics: new BrokerMetrics({ ...services, site, clock: env.clock }) }
 }
 

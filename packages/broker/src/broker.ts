@@ -42,13 +42,8 @@ import {
   forUnadmitted,
   install,
 } from './replication/master-only.ts'
-import {
-  divergedTailPath,
-  type LogTruncation,
-  logTruncation,
-  restartOf,
-  truncateDivergedLog,
-} from './replication/truncate-diverged-log.ts'
+import type { Shortening } from './replication/shortening/plan-shortening.ts'
+import { shortenLog } from './replication/shortening/shorten-log.ts'
 
 /** The ports that a started broker listens on. */
 export interface BrokerPorts {
@@ -91,6 +86,7 @@ export class Broker {
   private admission: MasterAdmission | null = null
   /** Null until the store is open. */
   private shutdown: BrokerShutdown | null = null
+  private isRestarting = false
   private leaving: Promise<void> | null = null
   private stopping: Promise<void> | null = null
   /** The fast port in use; null until the broker listens there. */
@@ -157,7 +153,7 @@ export class Broker {
       const services = await this.openServices(asked)
       const { ha, role, site, store } = services
       if (services.startTruncation !== null) {
-        this.diverged(services.startTruncation)
+        this.restart(services.startTruncation)
         return { port, fastPort: 0, haPort: 0 }
       }
       if (site.exists) await site.start()
@@ -244,7 +240,7 @@ export class Broker {
   private async openServices(asked: number): Promise<BrokerServices> {
     const services = await storeServices(this.memory, {
       ...this.deps,
-      diverged: this.diverged,
+      restart: this.restart,
       failed: (err) => {
         this.deps.log.error(
           { event: 'raft_failed', code: err.code, err },
@@ -337,7 +333,7 @@ export class Broker {
     }
     const restart = (): boolean => {
       if (this.restartListeners.length === 0) return false
-      this.diverged(restartOf(services.store.replication))
+      this.restart()
       return true
     }
     const deps = { ...services, env, log, addresses, serve, fenceMaster, restart }
@@ -384,7 +380,7 @@ export class Broker {
       clock: this.deps.env.clock,
       ha,
       replication: store.replication,
-      restart: this.diverged,
+      restart: this.restart,
     })
     this.fileSizes.start()
     // A Raft member that has just started is a slave, too.
@@ -396,30 +392,28 @@ export class Broker {
     for (const listener of this.failureListeners) listener(error)
   }
 
-  private readonly diverged = (truncation: LogTruncation): void => {
+  private readonly restart = (shortening?: Shortening): void => {
     // A broker that is already stopping repairs nothing: its next start finds the divergence again.
-    if (this.stopping === null) void this.truncateAndRestart(truncation)
+    if (this.stopping === null && !this.isRestarting) void this.restartInPlace(shortening)
   }
 
-  private async truncateAndRestart(truncation: LogTruncation): Promise<void> {
-    const { copies, site, siteFile, store } = this.open!
+  private async restartInPlace(shortening: Shortening | undefined): Promise<void> {
+    const services = this.open!
+    const { copies, site, siteFile, store } = services
     const isRaft = this.config.values.enableDLegerCommitLog
-    const mayBeDamage = !isRaft && truncation.keeps === undefined
-    const isRepaired = mayBeDamage && (await copies.agreesAfterRepair(store, truncation.at))
+    this.isRestarting = true
+    const mayBeDamage = shortening?.cause === 'diverged' && !isRaft && !siteFile.isStandby
+    const isRepaired = mayBeDamage && (await copies.agreesAfterRepair(store, shortening.at))
     if (this.stopping !== null) return
-    const { clock } = this.deps.env
-    const tailPath = divergedTailPath(
-      this.config.values.storePathRootDir,
-      truncation,
-      clock.wallMs(),
-    )
-    if (!isRepaired) logTruncation(this.deps.log, truncation, tailPath)
     // A master must not take another send, which would make its log differ from the slave's.
     const isMaster = !isRaft && this.config.values.brokerRole !== 'SLAVE'
     const hasNoClients = siteFile.isStandby || site.writes.isStopped
-    await this.stopAndLog(isMaster || hasNoClients ? 0 : TRUNCATE_GRACE_MS)
+    const stop = (): Promise<void> =>
+      this.stopAndLog(isMaster || hasNoClients ? 0 : TRUNCATE_GRACE_MS)
+    const { env, log } = this.deps
     try {
-      if (!isRepaired) await truncateDivergedLog(store, this.deps, truncation, tailPath)
+      if (shortening === undefined || isRepaired) await stop()
+      else await shortenLog(shortening, { ...services, env, log, stop })
     } catch (error) {
       const err = error as ApogeeError
       this.deps.log.error(

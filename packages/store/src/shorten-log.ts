@@ -33,7 +33,12 @@ export type Cut =
       readonly sync: boolean
     }
   /** The Raft group has not committed the records from `at` on. */
-  | { readonly cause: 'uncommitted'; readonly log: CommitLog; readonly at: number; readonly done: () => void }
+  | {
+      readonly cause: 'uncommitted'
+      readonly log: CommitLog
+      readonly at: number
+      readonly done: () => void
+    }
   /** The store is closed, and its owner has saved what it must keep. With null, all files are removed. */
   | { readonly cause: 'given_up'; readonly at: number | null }
 
@@ -70,7 +75,10 @@ export function shortenLog(log: ShortenedLog, cut: Cut): { isChanged: boolean; h
 }
 
 /** Saves the files that have records behind the end of the log. Returns whether there are any. */
-function keepRest(log: ShortenedLog, { end, endDoubtful }: Pick<RecoveredLog, 'end' | 'endDoubtful'>): boolean {
+function keepRest(
+  log: ShortenedLog,
+  { end, endDoubtful }: Pick<RecoveredLog, 'end' | 'endDoubtful'>,
+): boolean {
   const { deps, files } = log
   const hasRecords = (start: number): boolean =>
     start > end ? storeTimeNow(files, start) >= 0 : endDoubtful && start === files.startOf(end)

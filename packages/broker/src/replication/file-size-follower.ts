@@ -6,7 +6,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import type { HaServices } from './ha-services.ts'
 import { type ListedReplica, listReplicas, type SurveyDeps } from './replica-survey.ts'
-import { type LogTruncation, reseedOf } from './truncate-diverged-log.ts'
+import type { Shortening } from './shortening/plan-shortening.ts'
 
 const CHECK_MS = 1000
 /** Short, because a new broker waits for it when a NameServer hangs. */
@@ -50,7 +50,7 @@ interface FollowerDeps extends SurveyDeps {
   ha: HaServices
   replication: Pick<LogReplication, 'appended' | 'minOffset'>
   /** Restarts the broker in place. */
-  restart: (truncation: LogTruncation) => void
+  restart: (shortening: Shortening) => void
 }
 
 /** Follows replicas that start after this broker. It ends when the log has its first record. */
@@ -81,11 +81,11 @@ export class FileSizeFollower {
   }
 
   private async check(): Promise<void> {
-    const { replication, restart } = this.deps
+    const { restart } = this.deps
     const isAsked = this.isOpen() && this.mayDiffer()
     const fileSize = isAsked ? await askFileSize(this.config, this.deps) : null
     if (fileSize === null) this.start()
-    else if (this.isOpen()) restart({ ...reseedOf(replication, 'nothing'), fileSize })
+    else if (this.isOpen()) restart({ cause: 'resized', fileSize })
   }
 
   private mayDiffer(): boolean {

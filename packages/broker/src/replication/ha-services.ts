@@ -9,7 +9,7 @@ import type { TableFile } from '../persist/table-file.ts'
 import { haMasterOptions, haSlaveOptions, storeNoteOf } from './ha-options.ts'
 import { LogConflicts, type LogConflictsDeps } from './log-conflicts.ts'
 import type { RaftMember } from './raft/raft-member.ts'
-import { type StandbyLogDeps, standbyReplication } from './standby/standby-log.ts'
+import { standbyReplication } from './standby/standby-log.ts'
 
 /** Replication of the log, either between a master and its slaves or within a Raft group. */
 export type HaServices = ReplicationPair | RaftMember
@@ -24,7 +24,7 @@ export interface ReplicationPair {
   changed: () => void
 }
 
-export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'>, StandbyLogDeps {
+export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'> {
   env: Env
   trust: PeerTrust
   files: { readonly replicaState: TableFile }
@@ -66,7 +66,7 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
     : new HaSlave(options, {
         ...common,
         conflicts: conflicts.ofSlave,
-        onDiverged: deps.truncateAndRestart,
+        onDiverged: ({ at }) => deps.restart({ cause: 'diverged', at }),
         onVerified: (master) => {
           if (master?.replicaSetId) identity.join(master.replicaSetId)
           replicaState.compared('copied')

@@ -12,7 +12,8 @@ import {
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { countPart, uncountedPart } from './log-part.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
-import { type LogTruncation, reseedOf, restartOf } from './truncate-diverged-log.ts'
+import type { Shortening } from './shortening/plan-shortening.ts'
+import { discardTables, type LogOwners } from './shortening/shorten-log.ts'
 
 const DIVERGED = 'HA_DIVERGED_TOO_FAR'
 
@@ -21,11 +22,14 @@ const CURRENT_MS = 15_000
 /** Time for the answer to an operator's request to leave, before the broker closes its connections. */
 const ANSWER_MS = 100
 
-export interface LogConflictsDeps extends ReplicaOwners {
+/** A master whose log ends before a slave's starts. No comparison can show that the slave has had it. */
+export const OUTDATED_MASTER: Shortening = { cause: 'behind', expiredBelow: 0, isCopy: false }
+
+export interface LogConflictsDeps extends LogOwners {
   clock: Clock
   log: Logger
-  /** Restarts the broker in place, with this change of its log. */
-  truncateAndRestart: (truncation: LogTruncation) => void
+  /** See StartDeps. */
+  restart: (shortening?: Shortening) => void
   /** See RecordCopies.agreesAfterRepair. */
   agreesAfterRepair: (offset: number) => Promise<boolean>
   /** Whether this broker is a master that copies from a slave whose log continues its own. */
@@ -108,13 +112,13 @@ export class LogConflicts {
       )
     },
     reseed: ({ replicaSetId }) => {
-      const { identity, replicaState, store } = this.deps
+      const { identity, replicaState } = this.deps
       const isCopy = replicaState.origin === 'copied' && identity.replicaSetId === replicaSetId
-      this.discardTables()
-      this.truncateAndRestart(reseedOf(store.replication, isCopy ? 'nothing' : 'for-good'))
+      this.restart({ cause: 'behind', expiredBelow: Number.POSITIVE_INFINITY, isCopy })
     },
+    // The records of the deletions in the part that it skips have expired with that part.
     skipsLog: (master) => {
-      if (this.ofSlave.mayReseed(master)) this.discardTables()
+      if (this.ofSlave.mayReseed(master)) discardTables(this.deps)
     },
     describe: async (kind, from) => {
       const { agreesAfterRepair, store } = this.deps
@@ -157,32 +161,10 @@ export class LogConflicts {
 
   private truncate({ hasCommonPart, slaveId }: HaDivergence, at: number, isSlave: boolean): void {
     if (this.isRestarting) return
-    const { deleted, deletedGroups, replicaState, slaveOffsets, store } = this.deps
-    const { appended: end, minOffset } = store.replication
-    // A topic that only this side has deleted has lost its queues, also those in the common part.
-    const hasDeleted = [...deleted.entries()].some(([, logEnd]) => logEnd >= at)
-    const isReseed = !hasCommonPart || hasDeleted || at <= minOffset
-    if (isReseed) deleted.fit(end, end)
-    deletedGroups.clear()
-    if (isSlave) {
-      // These offsets count messages of this side, and must not reach the master.
-      slaveOffsets.clear()
-      this.discardTables()
-      replicaState.compared('unproven')
-    } else replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: true })
-    this.truncateAndRestart({ at: Math.max(at, minOffset), end, isReseed, keeps: 'for-good' })
-  }
-
-  /**
-   * Makes a slave start over with the tables of its master. A slave that skips a part of the log must do so, because the
-   * records of the deletions in that part have expired with it.
-   */
-  discardTables(): void {
-    const { groups, offsets, topics } = this.deps
-    offsets.replaceAll([], null)
-    for (const { groupName } of groups.all()) groups.delete(groupName)
-    const names = [...topics.all()].map(({ topicName }) => topicName)
-    topics.delete(names.filter((name) => !topics.isSystemTopic(name)))
+    const { replicaState } = this.deps
+    if (isSlave) replicaState.compared('unproven')
+    else replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: true })
+    this.restart({ cause: 'chosen', at: hasCommonPart ? at : 0 })
   }
 
   private async onSlaveVerdict(
@@ -202,7 +184,7 @@ export class LogConflicts {
     const other = { replicaSetId, minOffset: slave.from, firstMs: slave.firstMs }
     if (kind === 'unrelated' && this.recoversTail && hasExpiredAt(other, this.deps)) {
       replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: false })
-      this.truncateAndRestart(reseedOf(store.replication, 'for-good'))
+      this.restart(OUTDATED_MASTER)
       return uncountedPart(from, appended)
     }
     const known = this.found.get(slaveId)?.divergence.master ?? null
@@ -213,21 +195,21 @@ export class LogConflicts {
 
   /** Restarts the master, which then asks this slave for the end of the log. Returns false when it takes nothing back. */
   private restartFor(slaveId: number): boolean {
-    const { log, replicaState, store } = this.deps
+    const { log, replicaState } = this.deps
     if (!this.recoversTail || this.isRestarting) return this.isRestarting
     log.warn(
       { event: 'ha_slave_ahead', code: 'HA_MASTER_BEHIND', slaveId },
       'A slave has a longer commit log than this master; the master restarts in place for a tail recovery',
     )
     replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: false })
-    this.truncateAndRestart(restartOf(store.replication))
+    this.restart()
     return true
   }
 
-  private truncateAndRestart(truncation: LogTruncation): void {
+  private restart(shortening?: Shortening): void {
     if (this.isRestarting) return
     this.isRestarting = true
-    this.deps.truncateAndRestart(truncation)
+    this.deps.restart(shortening)
   }
 
   /** Remembers a divergence, and logs it when it is new. */

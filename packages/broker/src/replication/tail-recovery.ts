@@ -14,7 +14,7 @@ import type { TableFile } from '../persist/table-file.ts'
 import type { DataVersionFields } from '../versions/data-version.ts'
 import { lostTailOptions, storeNoteOf } from './ha-options.ts'
 import { haPortFailure } from './ha-services.ts'
-import { hasExpiredAt } from './log-conflicts.ts'
+import { hasExpiredAt, OUTDATED_MASTER } from './log-conflicts.ts'
 import type { RecordCopies } from './record-copies.ts'
 import { recoveryHandlers } from './recovery-handlers.ts'
 import type { PendingTailRecovery } from './replica-state.ts'
@@ -24,6 +24,7 @@ import {
   type Survey,
   surveyReplicas,
 } from './replica-survey.ts'
+import type { Shortening } from './shortening/plan-shortening.ts'
 import { MasterTables } from './slave/master-tables.ts'
 import { planTailRecovery, type TailRecoveryPlan } from './tail-recovery-plan.ts'
 import {
@@ -33,7 +34,6 @@ import {
   type TailRecoveryOwners,
 } from './tail-recovery-tables.ts'
 import { TailRepair } from './tail-repair.ts'
-import { type LogTruncation, reseedOf } from './truncate-diverged-log.ts'
 
 /** How long a master waits for the NameServers: one that expects slaves, and one whose store knows of none. */
 const SURVEY_MS = 3000
@@ -70,7 +70,7 @@ export interface TailRecoveryResult {
   /** Whether the master may restart for a slave that turns out to be ahead. False when that has just been of no use. */
   readonly recoversTail: boolean
   /** A change of the log that needs a restart in place before the master can serve. */
-  readonly truncation: LogTruncation | null
+  readonly truncation: Shortening | null
   /** The replication port that the NameServers were told, which must stay even if the system has chosen it. */
   readonly haPort: number | null
 }
@@ -113,7 +113,7 @@ export class TailRecovery {
   /** Rejects when a port cannot be listened on, or the log has failed. */
   async run(): Promise<TailRecoveryResult> {
     const { config, deps, pending } = this
-    const { replicaState, store } = deps
+    const { replicaState } = deps
     if (this.waitMs === 0) return await this.finish([], false)
     const survey = await this.survey()
     // A slave can be tied to this broker by haMasterAddress. Another restart for it would end here again.
@@ -125,7 +125,7 @@ export class TailRecovery {
       await deps.files.replicaState.saveSoon()
       return {
         recoversTail: true,
-        truncation: reseedOf(store.replication, 'for-good'),
+        truncation: OUTDATED_MASTER,
         haPort: null,
       }
     }

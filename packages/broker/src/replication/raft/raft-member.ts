@@ -18,7 +18,7 @@ import { followerId, preferredLeaders, raftConfigProblem } from '../../config/ra
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { LatencyHistogram } from '../../stats/latency-histogram.ts'
 import type { StoreIdentity } from '../../versions/store-identity.ts'
-import { type LogTruncation, reseedOf } from '../truncate-diverged-log.ts'
+import type { Shortening } from '../shortening/plan-shortening.ts'
 import { nodeOptions } from './node-options.ts'
 import { PeerEdits } from './peer-edits.ts'
 import { RaftPeers } from './raft-peers.ts'
@@ -47,7 +47,7 @@ export interface RaftMemberDeps {
   wasStoppedCleanly: boolean
   tableDamage: TableDamage | undefined
   keepConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
-  diverged: (truncation: LogTruncation) => void
+  restart: (shortening: Shortening) => void
   failed: (error: ApogeeError) => void
 }
 
@@ -100,8 +100,9 @@ export class RaftMember {
         this.tables.leaderChanged()
         this.changed()
       },
-      diverged: deps.diverged,
-      reseed: (isApart) => this.reseed(isApart),
+      diverged: ({ at }) => deps.restart({ cause: 'uncommitted', at }),
+      reseed: (isApart) =>
+        this.reseed({ cause: 'behind', expiredBelow: Number.POSITIVE_INFINITY, isCopy: !isApart }),
       failed: deps.failed,
       beforeTransfer: () => this.flushBeforeTransfer(),
       committedIn: (tookMs) => this.commits.add(tookMs),
@@ -267,7 +268,7 @@ export class RaftMember {
     }
     // Other members that give up their logs must not copy this one meanwhile.
     this.node.stop()
-    this.reseed(true)
+    this.reseed({ cause: 'chosen', at: 0 })
     return null
   }
 
@@ -309,12 +310,12 @@ export class RaftMember {
   }
 
   /** Discards the log. The consumer offsets go with it, because no snapshot names those that were deleted meanwhile. */
-  private reseed(savesLog: boolean): void {
-    const { diverged, offsets, store } = this.deps
+  private reseed(shortening: Shortening): void {
+    const { offsets, restart } = this.deps
     // The control records that were found at the start would bring offsets back if they were applied later.
     this.tables.applyRecoveredRecords()
     for (const { group, topic } of offsets.all()) offsets.removeTable(topic, group)
-    diverged(reseedOf(store.replication, savesLog ? 'for-good' : 'nothing'))
+    restart(shortening)
   }
 
   private flushBeforeTransfer(): boolean {

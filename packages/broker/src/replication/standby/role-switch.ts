@@ -1,13 +1,11 @@
 import { sleep, within } from '@apogee/env'
 import { hostAndPort } from '@apogee/remoting'
-import type { ReplicationPair } from '../ha-services.ts'
-import { restartOf } from '../truncate-diverged-log.ts'
 import type { SiteDeps, SiteProblem } from './site-deps.ts'
 import { changeFor, type SiteNote } from './site-note.ts'
 import type { SitePeers } from './site-peers.ts'
 import type { SiteState } from './site-state.ts'
 import { failed, type Standby } from './standby.ts'
-import { StandbyLog, type StandbyLogDeps } from './standby-log.ts'
+import { truncateStandby } from './standby-log.ts'
 import { markIn, setMark, type WriteStop } from './write-stop.ts'
 
 /** Time for the other brokers to hear of a promotion, before this one restarts. */
@@ -16,8 +14,6 @@ const ANNOUNCE_MS = 200
 const RESPONSE_MS = 20
 const WRITE_MS = 5000
 const POLL_MS = 2
-
-export type RoleSwitchDeps = SiteDeps & Pick<StandbyLogDeps, 'schedule' | 'timers'>
 
 interface Parts {
   readonly peers: SitePeers
@@ -35,13 +31,13 @@ export const SWITCH_PENDING: SiteProblem = {
 export class RoleSwitch {
   /** Stays set until the restart once the role may have been saved, because the primary resumes without it. */
   isSwitching = false
-  private readonly deps: RoleSwitchDeps
+  private readonly deps: SiteDeps
   private readonly parts: Parts
   private lastEpoch = 0
   private isEnding = false
   private isStopped = false
 
-  constructor(deps: RoleSwitchDeps, parts: Parts) {
+  constructor(deps: SiteDeps, parts: Parts) {
     this.deps = deps
     this.parts = parts
   }
@@ -117,14 +113,13 @@ export class RoleSwitch {
 
   /** Becomes a replica of the promoted broker. Its log must not extend beyond the promoted one. */
   private async join({ forkAt }: SiteNote, save: () => Promise<void>): Promise<void> {
-    const { ha, restart, store } = this.deps
+    const { store } = this.deps
     const at = Math.min(this.parts.standby!.commonEnd, forkAt)
     this.stopFollowing()
     if (store.replication.appended <= at) return await this.restartAfter(save)
     this.isEnding = true
-    const { conflicts } = ha as ReplicationPair
     // The broker hears of the switch again after this restart.
-    await new StandbyLog(conflicts, { ...this.deps, truncateAndRestart: restart }).truncate(at)
+    await truncateStandby(at, this.deps)
   }
 
   private async found(epoch: number, acceptsLoss: boolean): Promise<void> {
@@ -215,12 +210,12 @@ export class RoleSwitch {
 
   /** Restarts even after a failure, with the role that is on disk. */
   private async restartAfter(work: () => Promise<void>): Promise<void> {
-    const { env, restart, store } = this.deps
+    const { env, restart } = this.deps
     this.isEnding = true
     try {
       await work()
     } finally {
-      void sleep(env.clock, RESPONSE_MS).then(() => restart(restartOf(store.replication)))
+      void sleep(env.clock, RESPONSE_MS).then(() => restart())
     }
   }
 }

@@ -10,8 +10,8 @@ import type { TableFile } from '../../persist/table-file.ts'
 import type { HaServices } from '../ha-services.ts'
 import type { MasterServices } from '../master-services.ts'
 import type { ReplicaOwners } from '../replica-owners.ts'
+import type { Shortening } from '../shortening/plan-shortening.ts'
 import type { SlaveService } from '../slave/slave-service.ts'
-import type { LogTruncation } from '../truncate-diverged-log.ts'
 import type { SiteFile } from './site-state.ts'
 
 export interface SiteDeps extends ReplicaOwners {
@@ -32,7 +32,7 @@ export interface SiteDeps extends ReplicaOwners {
   users: { exchangeWith(address: string): Promise<boolean> }
   /** Saves all tables. */
   flush: () => Promise<Error[]>
-  restart: (truncation: LogTruncation) => void
+  restart: (shortening?: Shortening) => void
 }
 
 export interface SiteProblem {

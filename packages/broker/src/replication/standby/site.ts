@@ -1,8 +1,8 @@
 import { type Timer, within } from '@apogee/env'
 import type { SiteStatus, StandbyReport } from '@apogee/protocol'
 import { LagMeter } from './lag-meter.ts'
-import { RoleSwitch, type RoleSwitchDeps, SWITCH_PENDING } from './role-switch.ts'
-import type { SiteProblem } from './site-deps.ts'
+import { RoleSwitch, SWITCH_PENDING } from './role-switch.ts'
+import type { SiteDeps, SiteProblem } from './site-deps.ts'
 import type { SiteNote } from './site-note.ts'
 import { type SitePeer, SitePeers } from './site-peers.ts'
 import { NO_SITE } from './site-state.ts'
@@ -21,7 +21,7 @@ export class Site {
   readonly writes: WriteStop
   readonly source: StandbySource
   readonly roles: RoleSwitch
-  private readonly deps: RoleSwitchDeps
+  private readonly deps: SiteDeps
   private readonly peers: SitePeers
   private readonly standby: Standby | null
   private readonly meters = new WeakMap<SitePeer, LagMeter>()
@@ -29,10 +29,10 @@ export class Site {
   private timer: Timer | null = null
   private isStopped = false
 
-  constructor(given: RoleSwitchDeps) {
+  constructor(given: SiteDeps) {
     // A broker cannot be stopped while it starts.
-    const restart: typeof given.restart = (truncation) =>
-      void this.startup.promise.then(() => given.restart(truncation))
+    const restart: typeof given.restart = (shortening) =>
+      void this.startup.promise.then(() => given.restart(shortening))
     const deps = { ...given, restart }
     this.deps = deps
     this.writes = new WriteStop(deps)

@@ -2,7 +2,6 @@ import { LimitedLog } from '@apogee/base'
 import { sleep } from '@apogee/env'
 import { ApogeeRequestCode, ResponseCode, type StandbyLag } from '@apogee/protocol'
 import { nameServers } from '../../config/name-server-addresses.ts'
-import { reseedOf } from '../truncate-diverged-log.ts'
 import { agedLag } from './lag-meter.ts'
 import { copyOrderConfig } from './order-config.ts'
 import type { SiteDeps, SiteProblem } from './site-deps.ts'
@@ -107,7 +106,7 @@ export class Standby {
     if (master === null) return
     const { appended, fileSize } = store.replication
     if (appended === 0 && fileSize !== master.fileSize && !config.isSet('mappedFileSizeCommitLog'))
-      restart({ ...reseedOf(store.replication, 'nothing'), fileSize: master.fileSize })
+      restart({ cause: 'resized', fileSize: master.fileSize })
     else if (outer.master.answered('primary site', master.address, master.source)) outer.onMaster()
   }
 
