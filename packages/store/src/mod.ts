@@ -76,7 +76,7 @@ export {
   readRehearsalMark,
   writeRehearsalMark,
 } from './lifecycle/rehearsal-mark.ts'
-export { markLogSynced, RESTORE_FOLDER } from './lifecycle/restored-store.ts'
+export { markLogSynced } from './lifecycle/restored-store.ts'
 export type { StoreDeps } from './lifecycle/store-parts.ts'
 export { lockStore } from './lifecycle/store-parts.ts'
 export {
@@ -100,6 +100,7 @@ export {
 } from './read/unreadable-records.ts'
 export { isReplicated, type OpenRefusal, type OpenRole, planOpen } from './recovery/plan-open.ts'
 export { readStoreFacts } from './recovery/store-facts.ts'
+export { RESTORE_FOLDER } from './recovery/unfinished-restore.ts'
 export type { FetchCopy } from './repair/range-copies.ts'
 export {
   type LogReplication,

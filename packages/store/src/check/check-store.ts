@@ -3,7 +3,6 @@ import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
 import { readCheckedRanges } from '../commit-log/checked-ranges.ts'
 import { UNIT_SIZE } from '../consume-queue/layout.ts'
 import type { SumsTable } from '../consume-queue/sums-table.ts'
-import { checkRestoreEnded } from '../lifecycle/restored-store.ts'
 import { messageStoreDefaults } from '../options.ts'
 import {
   damagedFiles,
@@ -14,6 +13,7 @@ import {
 } from '../recovery/plan-open.ts'
 import { StoppedLog } from '../recovery/stopped-log.ts'
 import { readStoreFacts } from '../recovery/store-facts.ts'
+import { checkRestoreEnded } from '../recovery/unfinished-restore.ts'
 import { checkIndex, type IndexCheckJob } from './check-index.ts'
 import { LogCheck } from './check-log.ts'
 import { checkBlocks, readSums } from './check-sums.ts'

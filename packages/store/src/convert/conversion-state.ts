@@ -3,7 +3,7 @@ import { applyNow } from '@apogee/env'
 import { readWhole } from '../config-file/read-config.ts'
 import { folderSync } from '../folders.ts'
 import { decodeJsonLine, encodeJsonLine } from '../json-line.ts'
-import { RESTORE_FOLDER } from '../lifecycle/restored-store.ts'
+import { RESTORE_FOLDER } from '../recovery/unfinished-restore.ts'
 import type { Conversion } from './conversion.ts'
 import type { SourceCursor } from './source-log.ts'
 

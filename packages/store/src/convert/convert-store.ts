@@ -2,8 +2,9 @@ import { ApogeeError } from '@apogee/base'
 import type { Disk, DiskLock } from '@apogee/env'
 import { prepareFolders, removeTree } from '../folders.ts'
 import { REHEARSAL_MARK, writeRehearsalMark } from '../lifecycle/rehearsal-mark.ts'
-import { markLogSynced, RESTORE_FOLDER } from '../lifecycle/restored-store.ts'
+import { markLogSynced } from '../lifecycle/restored-store.ts'
 import { lockStore } from '../lifecycle/store-parts.ts'
+import { RESTORE_FOLDER } from '../recovery/unfinished-restore.ts'
 import { type Conversion, type Converted, isLive, StartOver } from './conversion.ts'
 import {
   type ConversionState,

@@ -1,10 +1,11 @@
 // Decides, without I/O, whether a store opens and how its files must change before recovery. A log that ends before its
-// checkpoint is not always damaged: its volume may not be mounted yet, or an operator may have deleted it or restored a backup.
+// checkpoint is not always damaged: its volume may not be mounted yet, or an operator may have deleted it or restored
+// a backup.
 
 import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import { type ListedFile, logFileName, logFilesRefusal } from '../commit-log/log-files.ts'
-import { restoreRefusal } from '../lifecycle/restored-store.ts'
 import type { LogFileDamage } from './missing-files.ts'
+import { restoreRefusal } from './unfinished-restore.ts'
 
 /** A longer gap is a stray file name rather than lost files. */
 const FILES_MAX = 100_000
@@ -26,14 +27,14 @@ export interface StoreFacts {
   /** An operator has emptied the file `abort`. */
   readonly isLossAccepted: boolean
   readonly hasApacheRun: boolean
-  /** The log's files end before the checkpoint, and there are queues. A log that is gone with them was deleted on purpose. */
+  /** The log's files end before the checkpoint, and there are queues. A log without them was deleted on purpose. */
   readonly hasQueuesBeyondLog: boolean
   /** The log and the queues agree with each other, and are older than `own`. */
   readonly isRestored: boolean
 }
 
 /**
- * Which other brokers have a copy of the log.
+ * The other brokers that have a copy of the log.
  *
  * - `alone`: none.
  * - `unknown`: a master that cannot tell, because it was a slave or has no list of its slaves.

@@ -6,10 +6,10 @@ import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { listLogFiles, logFileName } from '../commit-log/log-files.ts'
 import { headsIn } from '../commit-log/record-heads.ts'
 import { readAt } from '../file-access.ts'
-import { RESTORE_FOLDER } from '../lifecycle/restored-store.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { hasQueueFiles, isRestored } from './absent-log.ts'
 import type { StoreFacts } from './plan-open.ts'
+import { RESTORE_FOLDER } from './unfinished-restore.ts'
 
 /** The search for the last record of a truncated file covers the largest message. */
 const SEARCH_BYTES = 17 << 20
