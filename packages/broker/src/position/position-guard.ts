@@ -64,6 +64,31 @@ export interface Position {
     | { sysFlag: number; subVersion: number }
 }
 
+/** The facts that this broker has about a position. */
+interface Evidence {
+  /** The reader of the whole group. */
+  readonly shared: QueueReader
+  /** The name of the reader of the client's host, if the group is tracked by host. */
+  readonly hostReader: string | null
+  readonly committed: number
+  /** Offsets up to this one have a source in this log. */
+  readonly known: number
+  /** The first unfinished message. A consumer that is rewound drops those, so it must get them again. */
+  readonly unfinished: number
+}
+
+type PositionState =
+  /** The position has a source in this log. */
+  | 'in_log'
+  /** This broker has served the group up to the position, as a follower may do before it learns of the break. */
+  | 'served_here'
+  /** The position has no source, and there is no replica that could have served it. */
+  | 'lost'
+  /** This follower knows no source, but its leader may. */
+  | 'leader_decides'
+  /** The position is valid only if a replica has served the group up to it. */
+  | 'replicas_decide'
+
 /**
  * Finds consumer positions that come from a lost part of the log, also after the queue has grown past them.
  *
@@ -185,36 +210,61 @@ export class PositionGuard {
   }
 
   private checkBreaks(position: Position, mayAskLeader = true): number | Promise<number> {
-    const { client, finished, group, offset, queueId, request, topic } = position
-    const { logBreaks, offsets, role } = this.deps
+    const evidence = this.evidenceFor(position)
+    if (evidence === null) return -1
+    const { offset } = position
+    switch (this.stateOf(offset, evidence, mayAskLeader)) {
+      case 'in_log':
+      case 'served_here':
+        return this.accept(position, evidence)
+      case 'lost':
+        return this.rewind(position, evidence)
+      case 'leader_decides':
+        return this.askLeader({ ...position, finished: evidence.unfinished })
+      case 'replicas_decide':
+        return this.askReplicas(position, evidence.shared).then((runs) =>
+          runs.some(([from, to]) => from! <= evidence.known && offset <= to!)
+            ? this.accept(position, evidence)
+            : this.rewind(position, evidence),
+        )
+    }
+  }
+
+  /** Returns null for a group whose reads are not tracked. */
+  private evidenceFor(position: Position): Evidence | null {
+    const { client, finished, group, offset, queueId, topic } = position
+    const { logBreaks, offsets } = this.deps
     const shared = this.readerOf(group, topic, queueId)
-    if (shared === null) return -1
-    const host = client.slice(0, client.lastIndexOf(':'))
-    const reader =
-      (this.isByHost(group) && this.readerOf(`${group}@${host}`, topic, queueId)) || shared
-    if (reader !== shared) reader.passed ||= Math.min(shared.passed, logBreaks.current!.id - 1)
+    if (shared === null) return null
+    const name = this.isByHost(group)
+      ? `${group}@${client.slice(0, client.lastIndexOf(':'))}`
+      : null
+    const ofHost = name === null ? null : this.readerOf(name, topic, queueId)
+    if (ofHost !== null) ofHost.passed ||= Math.min(shared.passed, logBreaks.current!.id - 1)
+    const reader = ofHost ?? shared
     const committed = offsets.queryOffset(group, topic, queueId)
     const served = reader.passed === logBreaks.all.at(-1)?.id ? shared.to : -1
     const end =
       offset <= Math.max(0, committed, served) ? offset : this.validEnd(position, reader, committed)
     const known = Math.max(end, committed, served)
-    // A consumer that is rewound drops its unfinished messages, so it must get those again.
     const unfinished = finished >= 0 ? Math.min(finished, end) : committed < 0 ? end : committed
-    const decide = (isValid: boolean): number => {
-      if (!isValid) return this.rewind(position, Math.max(unfinished, committed))
-      if (typeof request !== 'object') return -1
-      logBreaks.pass(topic, group, queueId)
-      if (reader !== shared) logBreaks.pass(topic, `${group}@${host}`, queueId)
-      return -1
-    }
-    if (offset <= known || !role.hasReplicas) return decide(offset <= known)
-    // A follower may have served the group before it learned of the break.
-    if (reader === shared && shared.from <= known && offset <= shared.to) return decide(true)
-    if (mayAskLeader && role.leaderAddress !== null)
-      return this.askLeader({ ...position, finished: unfinished })
-    return this.askReplicas(position, shared).then((runs) =>
-      decide(runs.some(([from, to]) => from! <= known && offset <= to!)),
-    )
+    return { shared, hostReader: ofHost === null ? null : name, committed, known, unfinished }
+  }
+
+  private stateOf(offset: number, evidence: Evidence, mayAskLeader: boolean): PositionState {
+    const { hostReader, known, shared } = evidence
+    const { role } = this.deps
+    if (offset <= known) return 'in_log'
+    if (!role.hasReplicas) return 'lost'
+    if (hostReader === null && shared.from <= known && offset <= shared.to) return 'served_here'
+    return mayAskLeader && role.leaderAddress !== null ? 'leader_decides' : 'replicas_decide'
+  }
+
+  private accept({ group, queueId, request, topic }: Position, { hostReader }: Evidence): number {
+    if (typeof request !== 'object') return -1
+    this.deps.logBreaks.pass(topic, group, queueId)
+    if (hostReader !== null) this.deps.logBreaks.pass(topic, hostReader, queueId)
+    return -1
   }
 
   /** Whether this is a replica that has not served a push consumer up to this offset, which its master must check. */
@@ -367,7 +417,8 @@ export class PositionGuard {
     return answer
   }
 
-  private rewind({ client, group, offset, queueId, topic }: Position, to: number): number {
+  private rewind({ client, group, offset, queueId, topic }: Position, evidence: Evidence): number {
+    const to = Math.max(evidence.unfinished, evidence.committed)
     this.log.warn(
       'consumer_position_lost',
       { client, group, topic, queueId, from: offset, to },
