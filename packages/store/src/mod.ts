@@ -33,7 +33,7 @@ export {
 export { judgeRecord } from './commit-log/judge-record.ts'
 export { RECORD_SIZE_MAX } from './commit-log/plausible-record.ts'
 export { RecordDraft } from './commit-log/record-draft.ts'
-export { HEAD_SIZE, headsIn } from './commit-log/record-heads.ts'
+export { HEAD_SIZE, hasRecordMagic, headsIn, lastHead } from './commit-log/record-heads.ts'
 export { CONFIG_CHECKSUMS, ConfigChecksums } from './config-file/config-checksums.ts'
 export { ConfigFile, type ConfigText } from './config-file/config-file.ts'
 export { reasonOf } from './config-file/damage-log.ts'

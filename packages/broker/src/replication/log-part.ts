@@ -2,14 +2,11 @@ import { readInt32, readInt64 } from '@apogee/base'
 import {
   type HaLogPart,
   MessageSysFlag,
-  RECORD_MAGIC,
-  RECORD_MAGIC_V1,
-  RECORD_MAGIC_V2,
   RECORD_MIN_SIZE,
   RECORD_SYS_FLAG,
   storeTimestampOffset,
 } from '@apogee/protocol'
-import type { LogReplication } from '@apogee/store'
+import { hasRecordMagic, type LogReplication } from '@apogee/store'
 
 const WINDOW_BYTES = 256 * 1024
 /** Most windows that one call reads, so that a comparison of long logs neither times out nor occupies the disk. */
@@ -62,9 +59,7 @@ export async function countPart(
 }
 
 function isRecord(bytes: Buffer, at: number): boolean {
-  const magic = readInt32(bytes, at + RECORD_MAGIC)
-  const isMagic = magic === RECORD_MAGIC_V1 || magic === RECORD_MAGIC_V2
-  return isMagic && readInt32(bytes, at) >= RECORD_MIN_SIZE
+  return hasRecordMagic(bytes, at) && readInt32(bytes, at) >= RECORD_MIN_SIZE
 }
 
 /** Resolves to the number of bytes read: fewer than `into` holds only at the end of a file, or after an error. */

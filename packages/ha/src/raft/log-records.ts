@@ -3,16 +3,12 @@ import {
   MessageSysFlag,
   RECORD_BLANK_MIN_SIZE,
   RECORD_BORN_HOST,
-  RECORD_MAGIC,
-  RECORD_MAGIC_V1,
-  RECORD_MAGIC_V2,
-  RECORD_PHYSICAL_OFFSET,
   RECORD_QUEUE_OFFSET,
   RECORD_SYS_FLAG,
   RecordView,
   recordCrcHolds,
 } from '@apogee/protocol'
-import { judgeRecord, type LogReplication } from '@apogee/store'
+import { judgeRecord, type LogReplication, lastHead } from '@apogee/store'
 
 /**
  * Size of the beginning of a record that tells it from all others: it reaches from the record's size to the time
@@ -25,8 +21,6 @@ const STORE_HOST_AT = RECORD_BORN_HOST + 16
 const WINDOW_SIZE = 128 * 1024
 const WINDOW_SIZE_MAX = 1 << 20
 const LONG_SEARCHES_MAX = 32
-/** The bytes that RECORD_MAGIC_V1 and RECORD_MAGIC_V2 begin with. */
-const MAGIC_START = Buffer.from([0xda, 0xa3, 0x20])
 /** A record is searched for in this many bytes: more than the largest one has. */
 const SEARCH_BYTES = 64 << 20
 
@@ -119,7 +113,7 @@ export class LogRecords {
       const fileStart = to - 1 - ((to - 1) % fileSize)
       const from = Math.max(lowest, fileStart, to - windowSize)
       const window = await this.read(from, to - from)
-      const place = lastRecord(window, from)
+      const place = lastHead(window, from, window.length - PRINT_SIZE)
       if (place >= 0) {
         const offset = from + place
         const bytes = window.toString('hex', place, place + PRINT_SIZE)
@@ -163,16 +157,4 @@ function holeEndOf(record: LogRecord | undefined): number {
 function countDifferent(a: string, b: string): number {
   const [first, second] = [Buffer.from(a, 'hex'), Buffer.from(b, 'hex')]
   return first.filter((byte, place) => byte !== second[place]).length
-}
-
-/** Returns where the last record begins in `bytes`, which stand at `offset` in the log; −1: there is none. */
-function lastRecord(bytes: Buffer, offset: number): number {
-  for (let at = bytes.length - PRINT_SIZE; at >= 0; at--) {
-    at = bytes.lastIndexOf(MAGIC_START, at + RECORD_MAGIC) - RECORD_MAGIC
-    if (at < 0) break
-    const magic = readInt32(bytes, at + RECORD_MAGIC)
-    if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) continue
-    if (readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset + at) return at
-  }
-  return -1
 }

@@ -1,3 +1,5 @@
+// Decides for every reader whether the bytes at a log offset are an intact record. Callers choose only the checksums.
+// RecordCheck is the fast form for pulls.
 import {
   inspectRecord,
   RECORD_BLANK,
@@ -20,11 +22,16 @@ export type RecordVerdict =
   | 'damaged_field'
   | 'no_record'
 
+/** Whether the checksums of a well-formed record match. */
+type ChecksumRule = (view: RecordView, buffer: Uint8Array) => boolean
+
 export interface RecordRules {
   readonly fileSize: number
-  /** Whether the checksums of a well-formed record match. */
-  readonly holds: (view: RecordView, buffer: Uint8Array) => boolean
+  readonly holds: ChecksumRule
 }
+
+/** The rule for a caller that ignores the checksums, or has verified them. */
+export const ANY_CHECKSUM: ChecksumRule = () => true
 
 /** Judges `bytes` from `at` up to `limit` as the content of the log at `offset`. Fills `view`. */
 export function judgeRecord(
@@ -42,8 +49,18 @@ export function judgeRecord(
     const fits = view.totalSize <= Math.min(left, RECORD_SIZE_MAX)
     return status === RECORD_SHORT && fits ? 'short' : 'no_record'
   }
+  return judgeInspected(rules.holds, offset, view, bytes)
+}
+
+/** The second half of `judgeRecord`, for a caller that already has the `view` of a well-formed record. */
+export function judgeInspected(
+  holds: ChecksumRule,
+  offset: number,
+  view: RecordView,
+  bytes: Uint8Array,
+): RecordVerdict {
   if (view.physicalOffset !== offset) return 'no_record'
   if (!hasPlace(bytes, view)) return 'damaged_field'
-  if (rules.holds(view, bytes)) return 'intact'
+  if (holds(view, bytes)) return 'intact'
   return recordCrcHolds(view, bytes) ? 'damaged_field' : 'damaged_body'
 }

@@ -1,11 +1,36 @@
 // Searches damaged parts of the log for the head of a record: a magic, and a physical offset that matches its position.
-import { readInt64 } from '@apogee/base'
-import { RECORD_MAGIC, RECORD_PHYSICAL_OFFSET } from '@apogee/protocol'
+import { readInt32, readInt64 } from '@apogee/base'
+import {
+  RECORD_MAGIC,
+  RECORD_MAGIC_V1,
+  RECORD_MAGIC_V2,
+  RECORD_PHYSICAL_OFFSET,
+} from '@apogee/protocol'
 
 /** The bytes at the start of a record that include its physical offset. */
 export const HEAD_SIZE: number = RECORD_PHYSICAL_OFFSET + 8
 /** The magics of the record versions differ only in their last byte. */
 export const MAGIC_PREFIX: Buffer = Buffer.from([0xda, 0xa3, 0x20])
+
+/** Whether the magic of a record of any version is in its place, for a record that begins at `at`. */
+export function hasRecordMagic(bytes: Uint8Array, at: number): boolean {
+  const magic = readInt32(bytes, at + RECORD_MAGIC)
+  return magic === RECORD_MAGIC_V1 || magic === RECORD_MAGIC_V2
+}
+
+/** Whether the HEAD_SIZE bytes at `at` begin the record at `offset`. Only `judgeRecord` tells whether it is intact. */
+export function isHead(bytes: Uint8Array, at: number, offset: number): boolean {
+  return hasRecordMagic(bytes, at) && readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset
+}
+
+/** Returns the position of the last head up to `atMax` in `bytes`, which begin at the offset `start`; −1 if there is none. */
+export function lastHead(bytes: Buffer, start: number, atMax: number): number {
+  for (let at = atMax; at >= 0; at--) {
+    at = bytes.lastIndexOf(MAGIC_PREFIX, at + RECORD_MAGIC) - RECORD_MAGIC
+    if (at >= 0 && isHead(bytes, at, start + at)) return at
+  }
+  return -1
+}
 
 /**
  * Returns the first log offset from `from` on at which a record may begin, or the end of `bytes`, which begin at the

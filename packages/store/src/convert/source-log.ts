@@ -1,13 +1,8 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import type { Disk } from '@apogee/env'
-import {
-  inspectRecord,
-  RECORD_MAGIC_BLANK,
-  RECORD_OK,
-  RecordView,
-  recordCrcHolds,
-} from '@apogee/protocol'
-import { endsInZeros, hasPlace, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import { RECORD_MAGIC_BLANK, RecordView, recordCrcHolds } from '@apogee/protocol'
+import { judgeRecord, type RecordRules } from '../commit-log/judge-record.ts'
+import { endsInZeros, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import { damage, readInto, type SourceFile } from './source-files.ts'
 
 // A DLedger entry is a header and at most one ordinary record. Padding at the end of a file has the magic −1 and its size.
@@ -29,6 +24,7 @@ export class SourceLog {
   private readonly disk: Disk
   private readonly files: readonly SourceFile[]
   private readonly fileSize: number
+  private readonly rules: RecordRules
   private readonly cursor: SourceCursor
   private readonly limit: Required<SourceLimit>
   private window = { start: 0, end: 0 }
@@ -44,6 +40,7 @@ export class SourceLog {
     this.disk = disk
     this.files = files
     this.fileSize = fileSize
+    this.rules = { fileSize, holds: recordCrcHolds }
     this.cursor = cursor
     this.limit = { index, offset }
     this.buffer = Buffer.alloc(Math.min(fileSize, 1 << 20))
@@ -104,11 +101,10 @@ export class SourceLog {
       this.cursor.term = readInt64(buffer, at + 16)
       if (size === HEADER_SIZE) return true
     }
-    if (inspectRecord(buffer, at + header, at + size, view) !== RECORD_OK) return false
-    if (view.totalSize !== size - header || view.physicalOffset !== offset + header) return false
+    const verdict = judgeRecord(this.rules, offset + header, view, buffer, at + header, at + size)
+    if (verdict !== 'intact' || view.totalSize !== size - header) return false
     // No checksum covers the properties, but a write that stopped inside them leaves zeros.
-    if (endsInZeros(buffer, view) && readInt32(buffer, at + size) === 0) return false
-    return recordCrcHolds(view, buffer) && hasPlace(buffer, view)
+    return !endsInZeros(buffer, view) || readInt32(buffer, at + size) !== 0
   }
 
   /** DLedger truncates without erasing, so entries of older terms can remain beyond the end of the log. */

@@ -1,12 +1,6 @@
 import { readInt32, readInt64 } from '@apogee/base'
-import {
-  RECORD_MAGIC,
-  RECORD_MAGIC_V1,
-  RECORD_MAGIC_V2,
-  RECORD_PHYSICAL_OFFSET,
-  RECORD_SYS_FLAG,
-  storeTimestampOffset,
-} from '@apogee/protocol'
+import { RECORD_SYS_FLAG, storeTimestampOffset } from '@apogee/protocol'
+import { isHead } from '../commit-log/record-heads.ts'
 import { type ConsumeQueue, QueueUnits } from '../consume-queue/consume-queue.ts'
 import { ReadFor, type ReadOwner } from '../schedule/read-owner.ts'
 import type { LogReader } from './log-reader.ts'
@@ -24,9 +18,7 @@ export async function storeTimeAt(
   owner: ReadOwner = ReadFor.timeQuery,
 ): Promise<number> {
   const head = await reader.fetch(physicalOffset, HEAD_SIZE, owner)
-  if (head === null || readInt64(head, RECORD_PHYSICAL_OFFSET) !== physicalOffset) return -1
-  const magic = readInt32(head, RECORD_MAGIC)
-  if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) return -1
+  if (head === null || !isHead(head, 0, physicalOffset)) return -1
   return readInt64(head, storeTimestampOffset(readInt32(head, RECORD_SYS_FLAG)))
 }
 

@@ -1,16 +1,10 @@
 import { crc32 } from 'node:zlib'
 import { readInt32 } from '@apogee/base'
-import {
-  RECORD_MAGIC,
-  RECORD_MAGIC_V1,
-  RECORD_MAGIC_V2,
-  RECORD_MIN_SIZE,
-  RecordView,
-  withoutTrailer,
-} from '@apogee/protocol'
+import { RECORD_MIN_SIZE, RecordView, withoutTrailer } from '@apogee/protocol'
 import { isBadPlace } from '../bad-place.ts'
 import type { RecordRules } from '../commit-log/judge-record.ts'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import { hasRecordMagic } from '../commit-log/record-heads.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { hasQueue } from '../consume-queue/layout.ts'
 import { ReadFor, type ReadOwner } from '../schedule/read-owner.ts'
@@ -87,8 +81,7 @@ async function sizeAt({ owner, reader }: RecordSource, physicalOffset: number): 
   const head = await reader.fetch(physicalOffset, 8, owner)
   if (head === null) return 0
   // An offset from a client can point into a record, and the bytes there must not cause a large read.
-  const magic = readInt32(head, RECORD_MAGIC)
-  return magic === RECORD_MAGIC_V1 || magic === RECORD_MAGIC_V2 ? readInt32(head, 0) : 0
+  return hasRecordMagic(head, 0) ? readInt32(head, 0) : 0
 }
 
 /**

@@ -25,7 +25,8 @@ const LIGHT_QUEUE_PREFIX = '%LMQ%'
 /**
  * Checks that the bytes read from disk are the record that a queue's unit refers to. The queue knows topic, queue and
  * offsets. Outside the checked ranges only the body has a checksum, so in hosts, times and properties only values that no
- * client could decode are noticed. This runs for every old message that is read, so it checks nothing else.
+ * client could decode are noticed. This runs for every old message that is read, so it checks nothing else, and
+ * avoids the cost of `judgeRecord`, which fills a view. judge-record.test.ts keeps their results equal.
  */
 export class RecordCheck {
   private topic = ''

@@ -1,11 +1,11 @@
 import { ApogeeError } from '@apogee/base'
 import type { Disk, DiskFile } from '@apogee/env'
-import { inspectRecord, RECORD_MIN_SIZE, RECORD_OK, RecordView } from '@apogee/protocol'
+import { RECORD_MIN_SIZE, RecordView } from '@apogee/protocol'
 import { isBadPlace } from '../bad-place.ts'
+import { ANY_CHECKSUM, judgeRecord } from '../commit-log/judge-record.ts'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import { HEAD_SIZE, isHead } from '../commit-log/record-heads.ts'
 import { isFileName } from '../consume-queue/layout.ts'
-
-const HEAD_SIZE = 36
 
 /** The files of a commit log that may have gaps and truncated files, for reading. Its methods throw DiskErrors. */
 export class StoppedLog {
@@ -68,10 +68,11 @@ export class StoppedLog {
     if (!Number.isSafeInteger(offset) || offset < 0) return null
     const head = this.read(offset, HEAD_SIZE)
     const size = head.readInt32BE(0)
-    const isHead = head.readBigInt64BE(HEAD_SIZE - 8) === BigInt(offset)
-    if (!isHead || size < RECORD_MIN_SIZE || size > RECORD_SIZE_MAX) return null
+    if (!isHead(head, 0, offset) || size < RECORD_MIN_SIZE || size > RECORD_SIZE_MAX) return null
     const [bytes, view] = [this.read(offset, size), new RecordView()]
-    return inspectRecord(bytes, 0, size, view) === RECORD_OK ? { bytes, view } : null
+    const rules = { fileSize: this.fileSize, holds: ANY_CHECKSUM }
+    const verdict = judgeRecord(rules, offset, view, bytes)
+    return verdict === 'intact' || verdict === 'damaged_field' ? { bytes, view } : null
   }
 
   close(): void {

@@ -2,10 +2,8 @@ import { readInt32, readInt64 } from '@apogee/base'
 import {
   bodySizeOffset,
   RECORD_MAGIC_BLANK,
-  RECORD_MAGIC_V1,
   RECORD_MAGIC_V2,
   RECORD_MIN_SIZE,
-  RECORD_PHYSICAL_OFFSET,
   RECORD_QUEUE_ID,
   RECORD_QUEUE_OFFSET,
   RECORD_SYS_FLAG,
@@ -13,7 +11,7 @@ import {
 } from '@apogee/protocol'
 import { isBadPlace } from '../bad-place.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
-import { MAGIC_PREFIX } from '../commit-log/record-heads.ts'
+import { hasRecordMagic, isHead, lastHead } from '../commit-log/record-heads.ts'
 import type { ConsumeQueuesDeps } from '../consume-queue/queue-context.ts'
 
 /** Bytes at the start of a record that hold all fields before the body, with IPv4 and IPv6 hosts. */
@@ -89,12 +87,6 @@ function placeAt(files: LogFiles, offset: number, size: number): RecordPlace | n
   }
 }
 
-function isHead(bytes: Buffer, at: number, offset: number): boolean {
-  const magic = readInt32(bytes, at + 4)
-  const isRecord = magic === RECORD_MAGIC_V1 || magic === RECORD_MAGIC_V2
-  return isRecord && readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset
-}
-
 /** Whether `offset` lies inside of an earlier record, or of the blank end of its file. If not, the log is damaged. */
 function isInsideRecord(files: LogFiles, offset: number): boolean {
   const { to } = recordBefore(files, offset) ?? {}
@@ -117,11 +109,8 @@ export function recordBefore(files: LogFiles, offset: number): { from: number; t
       start,
       Math.min(bytes.length, files.startOf(start) + files.fileSize - start),
     )
-    for (let at = end - start - 1; at >= 0; at--) {
-      at = bytes.lastIndexOf(MAGIC_PREFIX, at + 4) - 4
-      if (at < 0 || !isHead(bytes, at, start + at)) continue
-      return { from: start + at, to: start + at + readInt32(bytes, at) }
-    }
+    const at = lastHead(bytes, start, end - start - 1)
+    if (at >= 0) return { from: start + at, to: start + at + readInt32(bytes, at) }
   }
   return null
 }
@@ -138,8 +127,7 @@ export function storeTimeNow(files: LogFiles, offset: number): number {
     if (isBadPlace(error)) return -1
     throw error
   }
-  const magic = readInt32(head, 4)
-  if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) return -1
+  if (!hasRecordMagic(head, 0)) return -1
   return readInt64(head, storeTimestampOffset(readInt32(head, RECORD_SYS_FLAG)))
 }
 

@@ -1,10 +1,4 @@
-import { readInt32 } from '@apogee/base'
-import {
-  RECORD_BLANK_MIN_SIZE,
-  RECORD_MAGIC,
-  RECORD_MAGIC_BLANK,
-  type RecordView,
-} from '@apogee/protocol'
+import { RECORD_BLANK_MIN_SIZE, type RecordView } from '@apogee/protocol'
 import { holeEndOf } from '../commit-log/hole-record.ts'
 import { encodeBlank } from '../commit-log/record-draft.ts'
 import type { LogScan } from '../read/log-scan.ts'
@@ -88,12 +82,4 @@ export function blankHead(left: number): Buffer {
   const head = Buffer.alloc(RECORD_BLANK_MIN_SIZE)
   encodeBlank(left, head, 0)
   return head
-}
-
-export function isBlankHead(bytes: Uint8Array, left: number): boolean {
-  return (
-    bytes.length >= RECORD_BLANK_MIN_SIZE &&
-    readInt32(bytes, 0) === left &&
-    readInt32(bytes, RECORD_MAGIC) === RECORD_MAGIC_BLANK
-  )
 }

@@ -1,32 +1,19 @@
 import { crc32 } from 'node:zlib'
 import { readInt32 } from '@apogee/base'
-import {
-  inspectRecord,
-  RECORD_BLANK_MIN_SIZE,
-  RECORD_MAGIC,
-  RECORD_MAGIC_V1,
-  RECORD_MAGIC_V2,
-  RECORD_MIN_SIZE,
-  RecordView,
-} from '@apogee/protocol'
+import { inspectRecord, RECORD_BLANK_MIN_SIZE, RECORD_MIN_SIZE, RecordView } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { holeEndOf } from '../commit-log/hole-record.ts'
+import { judgeRecord } from '../commit-log/judge-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { isTorn } from '../commit-log/plausible-record.ts'
+import { hasRecordMagic } from '../commit-log/record-heads.ts'
 import type { Tail } from '../commit-log/tail.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import type { LogReader } from '../read/log-reader.ts'
 import type { LogScan } from '../read/log-scan.ts'
 import { judgeWhole } from '../read/record-check.ts'
 import { type KeepDamagedDeps, keepDamaged } from './keep-damaged.ts'
-import {
-  blankHead,
-  type FetchCopy,
-  isBlankHead,
-  NO_BYTES,
-  type NoCopy,
-  readPiece,
-} from './range-copies.ts'
+import { blankHead, type FetchCopy, NO_BYTES, type NoCopy, readPiece } from './range-copies.ts'
 import { type DamagedRange, isConfirmed } from './range-table.ts'
 
 export interface RangeRepairDeps extends KeepDamagedDeps {
@@ -169,7 +156,8 @@ export class RangeRepair {
     while (size + RECORD_BLANK_MIN_SIZE <= all.length) {
       const rest = all.subarray(size)
       const offset = at + size
-      if (fileEnd <= range.to && isBlankHead(rest, fileEnd - offset)) {
+      const ofHead = judgeRecord(checked, offset, view, rest, 0, RECORD_BLANK_MIN_SIZE)
+      if (fileEnd <= range.to && ofHead === 'padding') {
         return { records, bytes: all.subarray(0, size + RECORD_BLANK_MIN_SIZE), end: fileEnd }
       }
       const record = rest.subarray(0, Math.max(0, readInt32(rest, 0)))
@@ -233,10 +221,7 @@ export class RangeRepair {
     if (left < RECORD_MIN_SIZE) return left >= RECORD_BLANK_MIN_SIZE
     const start = await reader.fetchAlone(at, RECORD_MIN_SIZE).catch(() => null)
     if (start === null || !isZeros(start.subarray(RECORD_BLANK_MIN_SIZE))) return false
-    if (!isZeros(start)) {
-      const magic = readInt32(start, RECORD_MAGIC)
-      return magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2
-    }
+    if (!isZeros(start)) return !hasRecordMagic(start, 0)
     const follows = this.unlogged.isCopied || range.state === 'lost'
     return isUnexplained && follows && left < (await this.sizeAt(fileEnd)) + RECORD_BLANK_MIN_SIZE
   }

@@ -1,11 +1,11 @@
 // Checks and repairs the log at an offset where it differs from a replica's log.
 
-import { RECORD_BLANK_MIN_SIZE, type RecordView } from '@apogee/protocol'
+import { RECORD_BLANK_MIN_SIZE, RecordView } from '@apogee/protocol'
+import { judgeRecord } from '../commit-log/judge-record.ts'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import { isInQueue, storedRecordAt } from '../read/read-record.ts'
 import { ReadFor } from '../schedule/read-owner.ts'
 import { keepDamaged } from './keep-damaged.ts'
-import { isBlankHead } from './range-copies.ts'
 import type { RepairQueue } from './repair-queue.ts'
 
 const PIECE_BYTES = 1 << 20
@@ -42,12 +42,12 @@ export async function readAnew(
  * part of the comparison, and replicas store it as zeros.
  */
 async function clearPadding(repairs: RepairQueue, offset: number): Promise<Buffer | null> {
-  const { end, files, log, newScan, reader } = repairs.deps
+  const { checked, end, files, log, newScan, reader } = repairs.deps
   const fileEnd = files.startOf(offset) + files.fileSize
   const isGone = (): boolean => repairs.isStopped || offset < files.minOffset
   if (fileEnd > end() || isGone()) return null
   const marker = await reader.fetchAlone(offset, RECORD_BLANK_MIN_SIZE)
-  if (!isBlankHead(marker, fileEnd - offset) || isGone()) return null
+  if (judgeRecord(checked, offset, new RecordView(), marker) !== 'padding' || isGone()) return null
   const next = await newScan().search(offset, fileEnd, () => Promise.resolve(!isGone()))
   if (next < fileEnd) return null
   for (let at = offset + marker.length; at < fileEnd && !isGone(); at += PIECE_BYTES) {

@@ -4,12 +4,11 @@ import {
   RECORD_BLANK_MIN_SIZE,
   RECORD_MAGIC,
   RECORD_MAGIC_BLANK,
-  RECORD_MAGIC_V1,
-  RECORD_MAGIC_V2,
   RECORD_MIN_SIZE,
 } from '@apogee/protocol'
 import { fillWithHole, type Hole } from '../commit-log/hole-record.ts'
 import { type LogFiles, notInLog } from '../commit-log/log-files.ts'
+import { hasRecordMagic } from '../commit-log/record-heads.ts'
 import type { Tail } from '../commit-log/tail.ts'
 import { readLogFile } from '../read/log-file-reads.ts'
 import { ReadFor, type ReadOwner } from '../schedule/read-owner.ts'
@@ -115,7 +114,7 @@ function nextRecord(
   const size = readInt32(window, at - windowStart)
   const magic = readInt32(window, at - windowStart + RECORD_MAGIC)
   if (magic === RECORD_MAGIC_BLANK) return fileEnd
-  if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) return at
+  if (!hasRecordMagic(window, at - windowStart)) return at
   return size < RECORD_MIN_SIZE || at + size > fileEnd ? at : at + size
 }
 

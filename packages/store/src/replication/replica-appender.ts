@@ -6,8 +6,6 @@ import {
   RECORD_BLANK_MIN_SIZE,
   RECORD_MAGIC,
   RECORD_MAGIC_BLANK,
-  RECORD_MAGIC_V1,
-  RECORD_MAGIC_V2,
   RECORD_MIN_SIZE,
   RECORD_OK,
   RECORD_SHORT,
@@ -17,7 +15,8 @@ import {
 } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
-import { hasPlace } from '../commit-log/plausible-record.ts'
+import { ANY_CHECKSUM, judgeInspected } from '../commit-log/judge-record.ts'
+import { hasRecordMagic } from '../commit-log/record-heads.ts'
 import type { TailChunk } from '../commit-log/tail.ts'
 import {
   REPLICA_GAP,
@@ -219,7 +218,7 @@ export class ReplicaAppender implements ReplicaWriter {
       this.part = 0
       return this.appendBlank(size)
     }
-    if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) return false
+    if (!hasRecordMagic(head, 0)) return false
     if (size < RECORD_MIN_SIZE || !this.fits(size, log.left)) return false
     this.partSize = size
     this.chunk = log.room(size)
@@ -246,12 +245,14 @@ export class ReplicaAppender implements ReplicaWriter {
     left: number,
     verify: boolean,
   ): boolean {
-    if (view.physicalOffset !== place || !this.fits(view.totalSize, left)) return false
-    if (!hasPlace(buffer, view)) return false
+    if (!this.fits(view.totalSize, left)) return false
     // A trailer that does not match may be stale. The master knows, and sends no record whose trailer is damaged.
     const isWhole = trailerHolds(buffer, view.propertiesEnd - view.totalSize, view.propertiesEnd)
+    const holds = isWhole || !verify ? ANY_CHECKSUM : recordCrcHolds
+    const verdict = judgeInspected(holds, place, view, buffer)
     const isTaken =
-      isWhole || !verify || recordCrcHolds(view, buffer) || this.isDamagedThere(buffer, view, place)
+      verdict === 'intact' ||
+      (verdict === 'damaged_body' && this.isDamagedThere(buffer, view, place))
     if (isTaken) this.deps.checked.appendCopy(view, buffer, isWhole)
     return isTaken
   }
