@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { readInt32 } from '@apogee/base'
+import { assert, readInt32 } from '@apogee/base'
 import { inspectRecord, RECORD_BLANK_MIN_SIZE, RECORD_MIN_SIZE, RecordView } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { holeEndOf } from '../commit-log/hole-record.ts'
@@ -177,6 +177,7 @@ export class RangeRepair {
     const { at } = this
     const { files } = this.deps
     const isGone = (): boolean => at < files.minOffset || this.host.isStopped()
+    assert(at + run.bytes.length <= this.range.to, 'a repair must write only its range', at)
     if (isGone()) return
     await keepDamaged(this.deps, at, await this.scan.read(at, run.end, run.bytes.length))
     if (isGone()) return
@@ -188,6 +189,7 @@ export class RangeRepair {
   private accept({ end, records }: Run, isCopied: boolean): void {
     const { dispatcher, reader, tail } = this.deps
     const { at, host, unlogged, view } = this
+    assert(at < end && end <= this.range.to, 'a repair must advance within its range', at, end)
     reader.forgetRange(at, end - at)
     // The store may have closed its queues meanwhile.
     if (host.isStopped()) return

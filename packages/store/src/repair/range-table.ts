@@ -57,6 +57,7 @@ export class RangeTable {
 
   /** Adds a reader's record. Returns false if the damage was known. */
   suspect(record: DamagedRange): boolean {
+    assert(record.state === 'suspected', 'only a scan confirms damage', record.from)
     const isNew = this.overlapping(record.from, record.to).length === 0
     if (isNew) this.replace([], record)
     return isNew
@@ -117,7 +118,7 @@ export class RangeTable {
         resized++
       }
     }
-    return this.ranges.flatMap((range) => {
+    const losses = this.ranges.flatMap((range) => {
       const before = reported.get(range.to)
       const damage = before?.damage ?? this.damageOf(range)
       const isLost = range.state === 'lost' || range.state === 'skipped'
@@ -127,6 +128,8 @@ export class RangeTable {
       report.lost(damage)
       return [{ damage, read: range.read }]
     })
+    assert(reported.size === this.ranges.length, 'the report must have one entry for each range')
+    return losses
   }
 
   private replace(removed: readonly DamagedRange[], added: DamagedRange): void {

@@ -1,3 +1,4 @@
+import { assert } from '@apogee/base'
 import { type DiskError, sleep, type Timer } from '@apogee/env'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { FailedRead, QueuePosition } from '../read/damage-sink.ts'
@@ -159,6 +160,7 @@ export class RepairQueue {
     if (this.ranges.overlapping(offset, Number.POSITIVE_INFINITY).length === 0) return
     this.truncations++
     this.ranges.remove(offset, Number.POSITIVE_INFINITY)
+    assert((this.ranges.all.at(-1)?.to ?? 0) <= offset, 'no range may outlast a truncation', offset)
     this.publish()
   }
 
@@ -241,6 +243,7 @@ export class RepairQueue {
       return null
     }
     const repairing = this.repairForReaders(record).finally(() => awaited.delete(from))
+    assert(!awaited.has(from), 'readers must share one repair of a record', from)
     awaited.set(from, repairing)
     return repairing
   }
@@ -326,6 +329,7 @@ export class RepairQueue {
     const { ranges, truncations } = this
     const isStopped = (): boolean => this.isStopped || truncations !== this.truncations
     let left = range.to - range.from
+    assert(left > 0 && !this.isStopped, 'a repair needs a range and a running store', range.from)
     const repaired = (from: number, to: number): void => {
       left -= to - from
       // The records of a confirmed range may be missing in their queues. The background repair dispatches them.

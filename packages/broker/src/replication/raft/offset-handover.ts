@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import { assert, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
 import type { RemotingClient } from '@apogee/remoting'
@@ -77,6 +77,7 @@ export class OffsetHandover {
   }
 
   private async handOver(): Promise<void> {
+    assert(!this.isReporting, 'handovers must not overlap')
     const address = this.readyMaster()
     if (address !== null) {
       this.isReporting = true

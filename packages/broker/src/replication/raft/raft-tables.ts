@@ -1,4 +1,4 @@
-import { type Logger, runSteps, type Steps, weigh } from '@apogee/base'
+import { assert, type Logger, runSteps, type Steps, weigh } from '@apogee/base'
 import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
 import type { MessageStore } from '@apogee/store'
@@ -317,6 +317,7 @@ export class RaftTables {
    */
   beginTerm(): void {
     const { groups, topics } = this.memory
+    assert(this.held === null, 'a term begins only after the recovered records are applied')
     this.finishSweep()
     this.isLeading = true
     this.isInSnapshot = false
@@ -406,6 +407,7 @@ export class RaftTables {
   private async save(): Promise<void> {
     // It is not known yet whether the records from the start are committed: save nothing before that.
     if (this.deps !== null && this.held === null && this.sweep === null) {
+      assert(this.savingFrom === Number.POSITIVE_INFINITY, 'saves must not overlap')
       this.savingFrom = this.unsavedFrom
       this.unsavedFrom = Number.POSITIVE_INFINITY
       try {

@@ -1,4 +1,4 @@
-import { type ApogeeError, isMalformed, type Logger } from '@apogee/base'
+import { type ApogeeError, assert, isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { ApogeeRequestCode, Frame, OUTCOME_UNKNOWN, ResponseCode } from '@apogee/protocol'
 import {
@@ -300,6 +300,7 @@ export class RequestForwarder {
 
   private send(one: PendingRequest, master: string, connection: Connection): void {
     const { log, member } = this.deps
+    assert(!one.isPassedOn, 'a request must be forwarded only once')
     if (master !== this.loggedMaster) {
       this.loggedMaster = master
       log.info(
@@ -372,6 +373,7 @@ export class RequestForwarder {
 
   private drop(one: PendingRequest): void {
     this.bytes -= one.bytes.length
+    assert(this.bytes >= 0, 'a request must end only once', this.bytes)
     one.connection.requestFinished()
   }
 }

@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import { assert, type Logger } from '@apogee/base'
 import { type Clock, inSlices } from '@apogee/env'
 import type { Handler, HandlerRegistry } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
@@ -168,6 +168,7 @@ export class RoleChanges {
   private serve(): void {
     const { forwarder, handlers, registries, services } = this.deps
     this.isServing = this.mayServe
+    assert(!this.isServing || this.role === 'leader', 'only the leader serves writes', this.role)
     const served =
       this.role === 'joining'
         ? forJoiningMember(handlers, services.config)

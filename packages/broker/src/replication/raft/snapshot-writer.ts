@@ -1,3 +1,4 @@
+import { assert } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { ControlLog, ReplicatedTable } from './control-log.ts'
 
@@ -93,6 +94,7 @@ export class SnapshotWriter {
     for (const table of tables) if (this.steps === steps) yield* table.snapshot()
     if (this.steps === steps) log.writeChange('whole-end', '{}')
     if (this.steps !== steps) return
+    assert(this.partEnd === log.end(), 'a snapshot must end with its last record', this.partEnd)
     this.steps = null
     this.last = { from, end: log.end(), bytes: this.bytes }
     written()

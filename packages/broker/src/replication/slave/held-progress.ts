@@ -1,3 +1,5 @@
+import { assert } from '@apogee/base'
+
 /** Progress that a master reported, and the end of the master's log at that moment. */
 export interface Progress {
   readonly logEnd: number
@@ -43,5 +45,6 @@ export class HeldProgress {
       this.last = null
       apply()
     }
+    assert(this.first !== null || this.last === null, 'held progress must stay in order')
   }
 }

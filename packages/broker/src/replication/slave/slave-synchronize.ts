@@ -1,4 +1,4 @@
-import { ApogeeError, forEachSteps, runSteps, type Steps } from '@apogee/base'
+import { ApogeeError, assert, forEachSteps, runSteps, type Steps } from '@apogee/base'
 import { type Clock, inSlices, runInSlices, type Timer } from '@apogee/env'
 import { RemotingError } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
@@ -159,6 +159,8 @@ export class SlaveSynchronize {
 
   private async run(sync: Sync): Promise<void> {
     const { tables } = sync
+    assert(!this.isRunning, 'rounds must not overlap')
+    assert(sync === this.sync && !this.isStopped, 'a round needs the current session')
     this.isRunning = true
     tables.busyMs = 0
     const isDone = await this.round(sync)
@@ -203,6 +205,7 @@ export class SlaveSynchronize {
       }
       if (session.isOver) return true
     }
+    assert(sync === this.sync, 'only the current session may complete the tables')
     this.report(session, failure)
     const isApplied = [sync.delays, sync.timers, sync.progress].every((one) => !one.isWaiting)
     this.hasFetched ||= failure === ''
