@@ -1,6 +1,6 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { killed, openNew, TestStore } from '../testing/store-fixture.ts'
+import { killed, openNew, ROOT, TestStore } from '../testing/store-fixture.ts'
 
 test('a log that cannot be read while the index catches up is read again', async () => {
   const it = openNew(7, { indexEntries: 5000, indexSlots: 5000 })
@@ -20,5 +20,24 @@ test('a log that cannot be read while the index catches up is read again', async
     const found = await again.resolve(again.store.queryByKey('T', key, 4, 0, 1e15))
     equal(found.records.length, 1, key)
   }
+  await again.close()
+})
+
+test('padding with a damaged size hides no keys of the next file from the index', async () => {
+  const it = openNew(8)
+  const sent = Array.from({ length: 30 }, (_, i) =>
+    it.sendAndWait({ body: 'x'.repeat(300), keys: `k${i}` }),
+  )
+  const next = sent.findIndex(({ physicalOffset }) => physicalOffset >= 8192)
+  const { physicalOffset, size } = sent[next - 1]!
+  await it.close()
+  const { disk } = it.world
+  disk.corrupt(`${ROOT}/commitlog/00000000000000000000`, physicalOffset + size + 2, 0x04)
+  for (const name of disk.list(`${ROOT}/index`)) disk.remove(`${ROOT}/index/${name}`)
+  const again = new TestStore(killed(it.world))
+  again.store.open()
+  await again.runFor(2000)
+  const found = await again.resolve(again.store.queryByKey('T', `k${next}`, 4, 0, 1e15))
+  equal(found.records.length, 1)
   await again.close()
 })

@@ -1,9 +1,9 @@
 import { ApogeeError } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { inspectRecord, RECORD_BLANK, RECORD_OK, RecordView } from '@apogee/protocol'
+import { RecordView } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
+import { judgeRecord } from '../commit-log/judge-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
-import { hasPlace } from '../commit-log/plausible-record.ts'
 import { HEAD_SIZE, headsIn } from '../commit-log/record-heads.ts'
 import type { IndexService } from '../index-file/index-service.ts'
 import type { LogReader } from '../read/log-reader.ts'
@@ -129,12 +129,10 @@ export class IndexCatchUp {
     const view = new RecordView()
     let at = 0
     while (at < bytes.length) {
-      const status = inspectRecord(bytes, at, bytes.length, view)
-      if (status !== RECORD_OK && status !== RECORD_BLANK) break
+      const verdict = judgeRecord(this.deps.checked, from + at, view, bytes, at)
+      if (verdict === 'short' || verdict === 'no_record') break
       // A damaged record is indexed after its repair. An entry for a wrong key would prevent that.
-      const hasKeys =
-        status === RECORD_OK && hasPlace(bytes, view) && this.deps.checked.holds(view, bytes)
-      if (hasKeys) this.deps.dispatcher.dispatchKeys(bytes, view)
+      if (verdict === 'intact') this.deps.dispatcher.dispatchKeys(bytes, view)
       at += view.totalSize
     }
     return from + at
