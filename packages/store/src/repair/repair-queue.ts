@@ -157,7 +157,9 @@ export class RepairQueue {
 
   /** The log was truncated at `offset`. */
   truncatedFrom(offset: number): void {
-    if (this.ranges.overlapping(offset, Number.POSITIVE_INFINITY).length === 0) return
+    // The repair of a doubtful read has no range.
+    const isAwaited = this.awaited.keys().some((from) => from >= offset)
+    if (!isAwaited && this.ranges.overlapping(offset, Number.POSITIVE_INFINITY).length === 0) return
     this.truncations++
     this.ranges.remove(offset, Number.POSITIVE_INFINITY)
     assert((this.ranges.all.at(-1)?.to ?? 0) <= offset, 'no range may outlast a truncation', offset)
