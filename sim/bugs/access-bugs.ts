@@ -6,7 +6,7 @@ const ISOLATION: Detector = {
   error: /got a foreign message|got a message of the user/,
 }
 
-/** Missing checks of access control that sim/access/isolation.test.ts must find. */
+/** Missing checks of access control that a test must find, usually sim/access/isolation.test.ts. */
 export const ACCESS_BUGS: readonly PlantedBug[] = [
   {
     name: 'stored-topic-unchecked',
@@ -31,5 +31,16 @@ export const ACCESS_BUGS: readonly PlantedBug[] = [
     file: 'packages/proxy/src/access/guarded-call.ts',
     find: 'this.sender = isNamed ?',
     replace: 'this.sender = false ?',
+  },
+  {
+    name: 'white-lists-behind-a-proxy',
+    test: {
+      file: 'packages/access/src/request-guard.test.ts',
+      name: 'the white lists of ACL 1.0 do not apply to the clients of a proxy',
+    },
+    what: "the white lists of ACL 1.0 exempt a proxy's clients",
+    file: 'packages/access/src/request-guard.ts',
+    find: '!this.alwaysEnforced && this.namedHost === null',
+    replace: '!this.alwaysEnforced',
   },
 ]

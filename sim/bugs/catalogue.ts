@@ -8,6 +8,7 @@ import { GROUP_BUGS } from './group-bugs.ts'
 import { LIMIT_BUGS } from './limit-bugs.ts'
 import { OPERATION_BUGS } from './operation-bugs.ts'
 import type { Detector, PlantedBug } from './planted-bug.ts'
+import { REPAIR_BUGS } from './repair-bugs.ts'
 import { STANDBY_BUGS } from './standby-bugs.ts'
 import { WITNESS_BUGS } from './witness-bugs.ts'
 
@@ -445,5 +446,6 @@ export const BUGS: readonly PlantedBug[] = [
   ...DEDUP_BUGS,
   ...COMBINATION_BUGS,
   ...DAMAGE_BUGS,
+  ...REPAIR_BUGS,
   ...ACCESS_BUGS,
 ]

@@ -21,4 +21,15 @@ export const STANDBY_BUGS: readonly PlantedBug[] = [
     find: 'markLoss: isFounder || mayHaveLoss',
     replace: 'markLoss: mayHaveLoss',
   },
+  {
+    name: 'switch-without-the-log',
+    test: {
+      file: 'sim/standby/standby.test.ts',
+      name: 'a planned switch waits until the standby has stored the log (master)',
+    },
+    what: 'a planned switch promotes the standby before it has stored the last messages',
+    file: `${STANDBY}/standby.ts`,
+    find: 'hasTables && store.commitLog.confirmed >= end',
+    replace: 'hasTables',
+  },
 ]

@@ -381,6 +381,23 @@ scenario(
   },
 )
 
+scenario(
+  'a planned switch waits until the standby has stored the log',
+  'master',
+  async (scene) => {
+    const master = await scene.ready()
+    // The tables wait for the log only if the progress of delays has changed. A write stop adds the unused levels to it.
+    await scene.ask(master.node.address, sendRequest({ properties: 'DELAY\x011\x02' }, 'delayed'))
+    await scene.sleep(4000)
+    scene.world.network.limit(master.address, { bytesPerSecond: 200_000 }, scene.standby.address)
+    for (let i = 0; i < 8; i++) equal(await scene.send(master, 'x'.repeat(100_000)), 0)
+    equal(await scene.promote(scene.standby, false), 'switched')
+    await scene.waitUntil('it is the master', () => scene.b.master)
+    equal(countAt(scene.standby), 10)
+  },
+  { values: { messageDelayLevel: '1s', timerWheelEnable: false } },
+)
+
 scenario('both sites name a replication port that cannot be opened', 'raft', async (scene) => {
   for (const { node } of scene.a.processes)
     Object.assign(node.values, { haListenPort: 40_911, dLegerClientPort: 40_913 })

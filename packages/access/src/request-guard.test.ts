@@ -2,6 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Malformed } from '@apogee/base'
 import { Action, needs } from '@apogee/remoting'
+import { parseAddressPatterns } from './plain-acl/address-pattern.ts'
 import { REFUSAL_KINDS_MAX } from './refusals.ts'
 import { CALLER_FIELDS } from './signed-frame.ts'
 import { type Fields, signed } from './testing/frames.ts'
@@ -191,6 +192,21 @@ test('a whitelist skips its own step for its own codes, except where the handler
   deepEqual(served(signedBy('shop', WAGES), false), [10, 310, 320])
   deepEqual(served(WAGES, true), [])
   deepEqual(served(signedBy('shop', WAGES), true), [])
+})
+
+test('the white lists of ACL 1.0 do not apply to the clients of a proxy', () => {
+  const server = shop()
+  const listed = parseAddressPatterns('10.0.0.7')!
+  const proxied = signedBy('server', naming('shop', '10.0.0.7', WAGES))
+  for (const whiteLists of [
+    { global: listed, byAccount: new Map() },
+    { global: [], byAccount: new Map([['shop', listed]]) },
+  ]) {
+    server.control.whiteLists = whiteLists
+    equal(server.refusal(SEND, signedBy('shop', WAGES)), null)
+    match(server.refusal(SEND, proxied) ?? '', NO_RIGHT)
+    equal(server.guard.lastCaller().may('Topic', 'wages', Action.Pub), false)
+  }
 })
 
 test('without authorization every user has every right, but is no Super user', () => {

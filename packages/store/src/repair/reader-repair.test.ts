@@ -228,3 +228,20 @@ test('a truncation cancels the repair of an offset from a client', async () => {
   equal(await it.ends(waiting, 1100), true)
   deepEqual([it.isIntact, it.queue.repairedBytes], [false, 0])
 })
+
+test("a truncation behind a reader's record does not disturb its repair", async () => {
+  const it = new RepairScene().connect()
+  const waiting = it.readerFinds(100)
+  it.queue.truncatedFrom(200)
+  deepEqual([await it.ends(waiting), it.isIntact], [true, true])
+})
+
+test('the background repair continues a confirmed range while a reader waits for its first record', async () => {
+  const it = new RepairScene().connect('silent')
+  it.scanFinds(100, 400)
+  void it.readerFinds(100)
+  await it.runFor(100)
+  it.replica = 'has_copy'
+  await it.runFor(200)
+  equal(it.isIntact, true)
+})
