@@ -2,8 +2,8 @@
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { deadLinks } from './site/dead-links.ts'
-import { installGenerator } from './site/install.ts'
 import { stagePages } from './site/stage.ts'
+import { installTools } from './test/install-tools.ts'
 import { mustRun } from './test/must-run.ts'
 
 const root = join(import.meta.dirname, '..')
@@ -15,7 +15,8 @@ if (!base.startsWith('/') || !base.endsWith('/')) {
 }
 
 stagePages(root, join(site, 'pages'))
-const generator = installGenerator(site)
+installTools(site)
+const generator = join(site, 'node_modules/vitepress/bin/vitepress.js')
 mustRun([process.execPath, generator, 'build', site], { ...process.env, APOGEE_SITE_BASE: base })
 
 const dead = deadLinks(join(site, 'dist'), base)

@@ -16,7 +16,10 @@ const PACKAGED = ['package', 'recipes', 'frameworks', 'containers', 'kubernetes'
 const RULES: readonly { readonly paths: readonly string[]; readonly suites: readonly string[] }[] =
   [
     { paths: ['packages/**/*.test.ts', 'packages/**/simulator/**', 'sim/**'], suites: LONG },
-    { paths: ['bench/**', 'scripts/**/*.test.ts', '.github/**'], suites: [] },
+    {
+      paths: ['bench/**', 'scripts/**/*.test.ts', 'scripts/mutate{.ts,/**}', '.github/**'],
+      suites: [],
+    },
     {
       paths: ['site/{*,.*}', 'site/.vitepress/**', 'scripts/site.ts', 'scripts/site/**'],
       suites: ['site'],
