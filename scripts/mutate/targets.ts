@@ -6,6 +6,8 @@ export interface Target {
 }
 
 const STORE = 'packages/store/src'
+const START = 'packages/broker/src/start'
+const STANDBY = 'packages/broker/src/replication/standby'
 
 export const TARGETS: Readonly<Record<string, Target>> = {
   'repair-queue': {
@@ -20,6 +22,32 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       `${STORE}/repair/range-states.test.ts`,
       `${STORE}/repair/range-table.test.ts`,
       `${STORE}/commit-log/judge-record.test.ts`,
+    ],
+  },
+  'start-plan': {
+    sources: [
+      `${START}/plan-start.ts`,
+      `${START}/start-roles.ts`,
+      `${STORE}/recovery/plan-open.ts`,
+    ],
+    tests: [
+      `${START}/plan-start.test.ts`,
+      `${START}/start-roles.test.ts`,
+      `${STORE}/recovery/plan-open.test.ts`,
+    ],
+  },
+  standby: {
+    sources: [
+      `${STANDBY}/site-note.ts`,
+      `${STANDBY}/site-state.ts`,
+      `${STANDBY}/write-stop.ts`,
+      `${STANDBY}/role-switch.ts`,
+    ],
+    tests: [
+      `${STANDBY}/site-note.test.ts`,
+      `${STANDBY}/site-file.test.ts`,
+      `${STANDBY}/write-stop.test.ts`,
+      `${STANDBY}/role-switch.test.ts`,
     ],
   },
 }

@@ -1,0 +1,73 @@
+import { deepEqual, equal } from 'node:assert/strict'
+import { test } from 'node:test'
+import { changeFor, decodeNote, encodeNote, type SiteNote } from './site-note.ts'
+import { NO_SITE, type SiteState } from './site-state.ts'
+import { noteOf } from './testing/site-scene.ts'
+
+const SWITCH = { epoch: 9, previousEpoch: 3, forkAt: 500 }
+
+function change(
+  own: Partial<SiteState>,
+  note: Partial<SiteNote>,
+  isSameSite: boolean,
+): Partial<SiteState> | null {
+  return changeFor({ ...NO_SITE, epoch: 3, ...own }, noteOf(note), isSameSite)
+}
+
+test('a note is malformed if a field is missing or has the wrong type', () => {
+  const note = noteOf({ otherSites: ['a:9876'], role: 'standby' })
+  deepEqual(decodeNote(encodeNote(note)), note)
+  for (const key of Object.keys(note))
+    equal(decodeNote(encodeNote({ ...note, [key]: undefined })), null, key)
+  for (const wrong of [
+    { role: 'master' },
+    { epoch: 1.5 },
+    { site: 1 },
+    { otherSites: 'a' },
+    { otherSites: ['a', 1] },
+  ])
+    equal(decodeNote(encodeNote({ ...note, ...wrong } as SiteNote)), null)
+  for (const text of ['', '{', 'null', '5']) equal(decodeNote(Buffer.from(text)), null)
+})
+
+test('a note may have 16 KiB', () => {
+  const text = encodeNote(noteOf()).toString()
+  deepEqual(decodeNote(Buffer.from(text.padEnd(16_384))), noteOf())
+  equal(decodeNote(Buffer.from(text.padEnd(16_385))), null)
+})
+
+test("another site's standby only makes its site known to a primary", () => {
+  const note = { ...SWITCH, role: 'standby' } as const
+  deepEqual(change({ otherSites: ['c:9876'] }, note, false), { otherSites: ['b:9876', 'c:9876'] })
+  equal(change({ otherSites: ['b:9876'] }, note, false), null)
+  equal(change({}, { ...note, site: '' }, false), null)
+  equal(change({ role: 'standby' }, note, false), null)
+})
+
+test('a note without a later epoch changes nothing', () => {
+  for (const isSameSite of [true, false])
+    for (const epoch of [2, 3]) equal(change({}, { epoch }, isSameSite), null)
+})
+
+test('a later primary at another site makes a primary its standby', () => {
+  const demoted = { ...SWITCH, role: 'standby', otherSites: ['b:9876'], isSeeded: true }
+  deepEqual(change({}, SWITCH, false), { ...demoted, ownFrom: 500 })
+  // After a missed switch, the common part is unknown.
+  deepEqual(change({ epoch: 2 }, SWITCH, false), { ...demoted, ownFrom: 0 })
+  deepEqual(change({ standbyOf: 'b-public:9876' }, SWITCH, false)!.otherSites, [
+    'b-public:9876',
+    'b:9876',
+  ])
+})
+
+test('a standby stays a standby when another site has switched', () => {
+  const own = { role: 'standby', otherSites: ['a:9876'] } as const
+  deepEqual(change(own, SWITCH, false), { ...SWITCH, ...own })
+})
+
+test('a broker takes the role of a broker of its own site that knows a later switch', () => {
+  const promoted = { ...SWITCH, role: 'primary', otherSites: [], promotion: 'replica', ownFrom: -1 }
+  deepEqual(change({ role: 'standby' }, SWITCH, true), promoted)
+  const note = { ...SWITCH, role: 'standby', otherSites: ['c:9876'] } as const
+  deepEqual(change({}, note, true), { ...note, isSeeded: true, ownFrom: 500 })
+})
