@@ -35,6 +35,7 @@ import { consumerOffsetHandlers } from './position/consumer-offset.ts'
 import { queueOffsetHandlers } from './position/queue-offset.ts'
 import { TimestampInquiries } from './position/timestamp-inquiries.ts'
 import { pullHandlers } from './pull/pull-message.ts'
+import { EXPIRED_BELOW_KEY } from './replication/replica-survey.ts'
 import { countOpenTails, savedTailsHandler } from './replication/standby/saved-tails.ts'
 import { siteHandlers } from './replication/standby/site-handlers.ts'
 import { recallHandlers } from './send/recall-message.ts'
@@ -199,6 +200,7 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
       runtimeInfo: async (header) => {
         const info = await runtimeInfo({ ...services, clock, disk, build: deps.machine.build })
         for (const [key, value] of services.logUsers.answer(header)) info.set(key, value)
+        info.set(EXPIRED_BELOW_KEY, String(services.store.expiredBelow))
         if (header.withUnread === true) {
           info.set('openTransactions', String(await services.transactions.countOpen()))
           info.set('retirementStage', String(services.topics.retirementStage))

@@ -100,6 +100,7 @@ function joinRaftGroup(
     storeRole: storeRoleOf(storeRoleFacts(base)),
     converted: base.replicaState.converted,
     trust: base.trust,
+    replicas: replicasOf(base),
     wasStoppedCleanly: !report.crashed,
     tableDamage: tableDamageOf(base, report),
   }

@@ -384,6 +384,11 @@ export class MessageStore {
     return this.openParts.tailDispatcher.lastStoreTimestamp
   }
 
+  /** See LogFiles.expiredBelow. */
+  get expiredBelow(): number {
+    return this.openParts.files.expiredBelow
+  }
+
   get maxPhysicalOffset(): number {
     return this.openParts.log.appended
   }

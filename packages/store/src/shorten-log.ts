@@ -49,6 +49,7 @@ export function shortenLog(log: ShortenedLog, cut: Cut): { isChanged: boolean; h
     case 'expired':
       files.isExpiring = true
       cut.removals.pending.add(files.dropFirst())
+      files.expiredBelow = files.minOffset
       break
     case 'lost':
       assert(files.isRecreated(files.minOffset), 'a file that is not lost', files.minOffset)

@@ -60,11 +60,12 @@ export function lostTailOptions(
 
 /** Returns the description of this broker's store for the other side of a replication connection. */
 export function storeNoteOf(
-  { replicaSetId, storeId }: StoreIdentity,
+  { identity, store }: { identity: StoreIdentity; store: { readonly expiredBelow: number } },
   address: string,
   takesBack: boolean,
 ): HaStoreNote {
-  return { storeId, replicaSetId, address, takesBack }
+  const { replicaSetId, storeId } = identity
+  return { storeId, replicaSetId, address, takesBack, expiredBelow: store.expiredBelow }
 }
 
 /** Returns the options of a slave's connection to its master. */

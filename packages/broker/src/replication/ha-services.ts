@@ -42,7 +42,7 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
   const { advertised, env, identity, log, replicaState, store, trust } = deps
   const conflicts = new LogConflicts(config, { ...deps, clock: env.clock })
   const storeNote = (): HaStoreNote =>
-    storeNoteOf(identity, advertised.brokerAddr, conflicts.recoversTail)
+    storeNoteOf(deps, advertised.brokerAddr, conflicts.recoversTail)
   const common = { env, log, replication: store.replication, storeNote }
   if (values.brokerRole !== 'SLAVE') {
     const master = new HaMaster(

@@ -12,8 +12,8 @@ import {
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { countPart, uncountedPart } from './log-part.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
-import type { Shortening } from './shortening/plan-shortening.ts'
-import { discardTables, type LogOwners } from './shortening/shorten-log.ts'
+import { hasExpired, type Shortening } from './shortening/plan-shortening.ts'
+import { discardTables, type LogOwners, logFactsOf } from './shortening/shorten-log.ts'
 
 const DIVERGED = 'HA_DIVERGED_TOO_FAR'
 
@@ -105,20 +105,18 @@ export class LogConflicts {
   }
 
   readonly ofSlave: SlaveConflicts = {
-    mayReseed: ({ replicaSetId }) => {
-      const { identity, replicaState } = this.deps
-      return (
-        replicaState.origin !== 'own' && (identity.replicaSetId ?? replicaSetId) === replicaSetId
-      )
-    },
-    reseed: ({ replicaSetId }) => {
-      const { identity, replicaState } = this.deps
-      const isCopy = replicaState.origin === 'copied' && identity.replicaSetId === replicaSetId
-      this.restart({ cause: 'behind', expiredBelow: Number.POSITIVE_INFINITY, isCopy })
-    },
+    // A copy whose messages may be unexpired is left to the operator, because the master may have lost them.
+    mayReseed: (master) =>
+      this.belongsTo(master) && (!this.isCopyOf(master) || this.hasExpired(master)),
+    reseed: (master) =>
+      this.restart({
+        cause: 'behind',
+        expiredBelow: master.expiredBelow ?? 0,
+        isCopy: this.isCopyOf(master),
+      }),
     // The records of the deletions in the part that it skips have expired with that part.
     skipsLog: (master) => {
-      if (this.ofSlave.mayReseed(master)) discardTables(this.deps)
+      if (this.belongsTo(master)) discardTables(this.deps)
     },
     describe: async (kind, from) => {
       const { agreesAfterRepair, store } = this.deps
@@ -130,7 +128,9 @@ export class LogConflicts {
       return await countPart(store.replication, from, known)
     },
     onVerdict: ({ kind, part: slave }, master) => {
-      this.deps.replicaState.compared('own')
+      // A copy that has only fallen behind still reseeds once its messages have expired.
+      if (master === null || slave.end > master.from || kind !== 'unrelated')
+        this.deps.replicaState.compared('own')
       const slaveId = this.config.values.brokerId
       if (kind === 'ahead') this.found.delete(slaveId)
       else this.report({ slaveId, hasCommonPart: kind === 'diverged', master, slave })
@@ -157,6 +157,21 @@ export class LogConflicts {
     )
     clock.after(ANSWER_MS, () => this.truncate(divergence, from, isSlave))
     return null
+  }
+
+  /** Whether retention is known to have passed all messages of this replica. */
+  hasExpired({ expiredBelow = 0 }: HaStoreNote): boolean {
+    return hasExpired(logFactsOf(this.deps, this.deps.clock.wallMs()), expiredBelow)
+  }
+
+  private belongsTo({ replicaSetId }: HaStoreNote): boolean {
+    const { identity, replicaState } = this.deps
+    return replicaState.origin !== 'own' && (identity.replicaSetId ?? replicaSetId) === replicaSetId
+  }
+
+  private isCopyOf({ replicaSetId }: HaStoreNote): boolean {
+    const { identity, replicaState } = this.deps
+    return replicaState.origin === 'copied' && identity.replicaSetId === replicaSetId
   }
 
   private truncate({ hasCommonPart, slaveId }: HaDivergence, at: number, isSlave: boolean): void {

@@ -211,13 +211,13 @@ export class TailRecovery {
 
   private lostTail(plan: TailRecoveryPlan, damage: TailRepair): TailFetcher {
     const { values } = this.config
-    const { env, identity, log, outer, replicaState, store } = this.deps
+    const { env, log, outer, replicaState, store } = this.deps
     const options = { ...lostTailOptions(values, plan), trust: this.deps.trust }
     return new TailFetcher(options, {
       env,
       log,
       replication: store.replication,
-      storeNote: () => storeNoteOf(identity, '', false),
+      storeNote: () => storeNoteOf(this.deps, '', false),
       damage,
       onListening: (port) => {
         this.haPort = port

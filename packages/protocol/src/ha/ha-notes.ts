@@ -16,6 +16,8 @@ export interface HaStoreNote {
   readonly address: string
   /** Whether this side is a master that copies from a slave whose log continues its own. */
   readonly takesBack: boolean
+  /** This side's retention has deleted the log below this offset. Absent if it has deleted nothing, or does not tell. */
+  readonly expiredBelow?: number
 }
 
 /** The end of a log, from an offset on. */
@@ -51,10 +53,17 @@ export function encodeHaNote(note: HaStoreNote | HaVerdict): Buffer {
 }
 
 export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
-  const { address, replicaSetId = null, storeId, takesBack } = membersOf(payload.toString())
+  const {
+    address,
+    expiredBelow,
+    replicaSetId = null,
+    storeId,
+    takesBack,
+  } = membersOf(payload.toString())
   if (!isId(storeId) || (replicaSetId !== null && !isId(replicaSetId))) return malformed('STORE')
   const main = typeof address === 'string' ? address : ''
-  return { storeId, replicaSetId, address: main, takesBack: takesBack === true }
+  const note = { storeId, replicaSetId, address: main, takesBack: takesBack === true }
+  return { ...note, ...(isOffset(expiredBelow) && { expiredBelow }) }
 }
 
 export function decodeHaVerdict(payload: Buffer): Decoded<HaVerdict> {
@@ -68,7 +77,7 @@ export function decodeHaVerdict(payload: Buffer): Decoded<HaVerdict> {
 export function decodeHaLogPart(members: unknown): HaLogPart | null {
   const { from, end, messages, countedTo, firstMs, lastMs } = (members ?? {}) as HaLogPart
   const part = { from, end, messages, countedTo, firstMs, lastMs }
-  const isPart = Object.values(part).every((value) => Number.isSafeInteger(value) && value >= 0)
+  const isPart = Object.values(part).every(isOffset)
   return isPart && end >= from ? part : null
 }
 
@@ -79,6 +88,10 @@ export function membersOf(json: string): Record<string, unknown> {
   } catch {
     return {}
   }
+}
+
+function isOffset(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0
 }
 
 function isId(value: unknown): value is string {

@@ -44,9 +44,14 @@ export interface ApogeeCheckpointValues {
   queueSums?: number
   /**
    * The offset at which the log starts, saved before retention deletes a file, and the size of its files. Files below the
-   * start have returned, unless `isExpiring` says that their deletion was under way.
+   * start have returned, unless `isExpiring` says that their deletion was under way. For `expiredBelow`, see LogFiles.
    */
-  files?: { readonly start: number; readonly size: number; readonly isExpiring?: true }
+  files?: {
+    readonly start: number
+    readonly size: number
+    readonly isExpiring?: true
+    readonly expiredBelow?: number
+  }
 }
 
 interface Slot extends Omit<ApogeeCheckpointValues, 'missing'> {

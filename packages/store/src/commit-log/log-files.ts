@@ -32,6 +32,8 @@ export class LogFiles {
   isTruncating = false
   /** Whether retention is still deleting files that it has taken out of the log. */
   isExpiring = false
+  /** Retention has deleted the log below this offset. The log starts later if files were lost or never copied. */
+  expiredBelow = 0
   private readonly disk: Disk
   /** Whether each write is synced (SYNC_FLUSH). */
   private readonly isSynced: boolean

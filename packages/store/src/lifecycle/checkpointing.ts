@@ -174,6 +174,7 @@ export class Checkpointing {
         start: this.logStart(),
         size: files.fileSize,
         ...(files.isExpiring && { isExpiring: true }),
+        ...(files.expiredBelow > 0 && { expiredBelow: files.expiredBelow }),
       },
     }
   }

@@ -116,6 +116,7 @@ export function recoverStore(
   checkpoint.load()
   const own = sidecar.load(checkpoint)
   const last = abort.read()
+  files.expiredBelow = Math.min(own?.files?.expiredBelow ?? 0, files.minOffset)
   const crashed = last.crashed || own?.logEnd === null
   if (last.crashed && own === null) warnIfMaybeInUse(parts)
   logIfIncomplete(parts, own, last.isCopy)

@@ -12,12 +12,14 @@ import {
   type StoreRole,
   type TableDamage,
 } from '@apogee/ha'
+import type { RemotingClient } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followerId, preferredLeaders, raftConfigProblem } from '../../config/raft-group.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { LatencyHistogram } from '../../stats/latency-histogram.ts'
 import type { StoreIdentity } from '../../versions/store-identity.ts'
+import { askExpiredBelow } from '../replica-survey.ts'
 import type { Shortening } from '../shortening/plan-shortening.ts'
 import { nodeOptions } from './node-options.ts'
 import { PeerEdits } from './peer-edits.ts'
@@ -47,6 +49,7 @@ export interface RaftMemberDeps {
   wasStoppedCleanly: boolean
   tableDamage: TableDamage | undefined
   keepConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
+  replicas: Pick<RemotingClient, 'invoke'>
   restart: (shortening: Shortening) => void
   failed: (error: ApogeeError) => void
 }
@@ -101,8 +104,7 @@ export class RaftMember {
         this.changed()
       },
       diverged: ({ at }) => deps.restart({ cause: 'uncommitted', at }),
-      reseed: (isApart) =>
-        this.reseed({ cause: 'behind', expiredBelow: Number.POSITIVE_INFINITY, isCopy: !isApart }),
+      reseed: (isApart) => void this.reseedBehind(isApart),
       failed: deps.failed,
       beforeTransfer: () => this.flushBeforeTransfer(),
       committedIn: (tookMs) => this.commits.add(tookMs),
@@ -307,6 +309,11 @@ export class RaftMember {
       { event: 'raft_bootstrap_left_on', reason },
       'dLegerBootstrap could not be disabled in the configuration file; remove it, or members that lose their disks could bootstrap an empty Raft group',
     )
+  }
+
+  private async reseedBehind(isApart: boolean): Promise<void> {
+    const expiredBelow = await askExpiredBelow(this.deps.replicas, this.node.leaderAddress)
+    this.reseed({ cause: 'behind', expiredBelow, isCopy: !isApart })
   }
 
   /** Discards the log. The consumer offsets go with it, because no snapshot names those that were deleted meanwhile. */

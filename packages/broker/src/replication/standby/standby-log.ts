@@ -19,11 +19,16 @@ export function standbyReplication(
 ): HaSlave {
   const { identity, replicaState, restart, siteFile, store } = deps
   const isReturning = (): boolean => siteFile.state.ownFrom >= 0
-  const mayReseed = (): boolean =>
+  const isOfReplicaSet = (): boolean =>
     !store.hasQueuedMessages || slave.masterStore?.replicaSetId === identity.replicaSetId
   const reseed = (): void => {
     const ownFrom = isReturning() ? siteFile.state.ownFrom : undefined
-    restart({ cause: 'behind', expiredBelow: Number.POSITIVE_INFINITY, isCopy: true, ownFrom })
+    restart({
+      cause: 'behind',
+      expiredBelow: slave.masterStore?.expiredBelow ?? 0,
+      isCopy: true,
+      ownFrom,
+    })
   }
   // Standbys at different sites can have the same brokerId, and would replace each other's connections.
   const brokerId = STANDBY_ID_BASE + Number.parseInt(identity.storeId.slice(0, 7), 16)
@@ -42,10 +47,10 @@ export function standbyReplication(
       conflicts: {
         describe: (kind, from) => conflicts.ofSlave.describe(kind, from),
         skipsLog: () => discardTables(deps),
-        mayReseed,
+        mayReseed: (master) => isOfReplicaSet() && (isReturning() || conflicts.hasExpired(master)),
         reseed,
         onVerdict: (_ours, masters) => {
-          if (!isReturning() || !mayReseed()) return
+          if (!isReturning() || !isOfReplicaSet()) return
           if ((masters?.from ?? 0) >= siteFile.state.ownFrom) reseed()
           else restart({ cause: 'diverged', at: 0 })
         },

@@ -133,7 +133,7 @@ export class StandbySource {
   }
 
   private begin(): NonNullable<StandbySource['session']> {
-    const { advertised, config, env, identity, store, trust } = this.deps
+    const { advertised, config, env, store, trust } = this.deps
     const { term } = this
     const log = new ConfirmedLog(store, env.clock, () => this.isMasterIn(term))
     const options = { ...haMasterOptions(config.values), trust, inSyncReplicas: 1, isStandby: true }
@@ -142,7 +142,7 @@ export class StandbySource {
       // Its events are about slaves. The standby reports every refusal.
       log: quietLogger(this.deps.log),
       replication: log,
-      storeNote: () => storeNoteOf(identity, advertised.brokerAddr, false),
+      storeNote: () => storeNoteOf(this.deps, advertised.brokerAddr, false),
       conflicts: {
         onVerdict: () => Promise.resolve(uncountedPart(log.minOffset, log.written)),
         recoversTailFrom: () => false,
