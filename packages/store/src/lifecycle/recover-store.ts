@@ -139,7 +139,7 @@ export function recoverStore(
   deps.beforeLoss?.([...zeroed, ...recovered.damaged])
   keepEnds(parts, ends, recovered)
   if (last.failed) rewriteIntactParts(files, plan.durableThrough, recovered)
-  const { isChanged: wasTruncated } = shortenLog(parts, {
+  const { hasSaved, isChanged: wasTruncated } = shortenLog(parts, {
     cause: 'recovered',
     recovered,
     crashed,
@@ -176,7 +176,7 @@ export function recoverStore(
     // Without the abort file, nothing shows that the machine has stayed up.
     endMissing: last.endMissing || mayBeShort || crashed !== last.crashed,
     crashed,
-    isOlder: recovered.lastStoreTimestamp < plan.durableTime,
+    isOlder: hasSaved || recovered.lastStoreTimestamp < plan.durableTime,
     lacksQueueBounds: lacksBounds && isDamaged,
     from: plan.from,
     flushed: sync ? recovered.end : Math.min(plan.durableThrough, recovered.end),

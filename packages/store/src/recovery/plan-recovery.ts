@@ -31,23 +31,40 @@ export interface RecoveryPlan {
    * known.
    */
   durableTime: number
+  /** No checkpoint says how far the log was synced. */
+  lacksCheckpoint: boolean
+  crashed: boolean
 }
 
 /** Decides where recovery starts, and which part of the log it may take as being on disk. */
 export function planRecovery(files: LogExtent, input: RecoveryInput): RecoveryPlan {
   const first = files.minOffset
-  const { sidecar } = input
+  const { crashed, sidecar } = input
   if (sidecar !== null) {
     const durableThrough = Math.min(Math.max(first, sidecar.flushedThrough), files.endOffset)
     // After a power cut the queues can be ahead of the log, which has lost its unsynced end.
     const dispatched = input.hasQueues ? Math.min(sidecar.dispatchedThrough, durableThrough) : first
     const from = Math.max(first, dispatched)
-    return { from, whole: from === first, durableThrough, durableTime: 0 }
+    return {
+      from,
+      whole: from === first,
+      durableThrough,
+      durableTime: 0,
+      lacksCheckpoint: false,
+      crashed,
+    }
   }
   const from = input.hasQueues ? startByTime(files, input) : first
   // An Apache broker does not record where its log ends or how far it is synced, only up to which store time.
   const durableTime = input.physicMsgTimestamp
-  return { from, whole: from === first, durableThrough: from, durableTime }
+  return {
+    from,
+    whole: from === first,
+    durableThrough: from,
+    durableTime,
+    lacksCheckpoint: durableTime === 0,
+    crashed,
+  }
 }
 
 /**

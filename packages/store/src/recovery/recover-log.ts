@@ -4,6 +4,7 @@ import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import { type LogEnding, LogWalker } from './log-walker.ts'
+import { storeTimeNow } from './verify-record.ts'
 
 /**
  * After a kill of the process alone, an invalid record counts as damaged if valid ones follow. They are searched for in
@@ -29,6 +30,9 @@ export interface RecoverLogOptions extends LogEnding {
   whole: boolean
   /** See RecoveryPlan. */
   durableTime: number
+  /** See RecoveryPlan. */
+  lacksCheckpoint: boolean
+  crashed: boolean
   /** Called before recovery starts over with the whole log, because messages are missing in the queues. */
   beforeWhole?: () => void
   /** Called for a range without records. Returns where the log continues if that is no damage, otherwise −1. */
@@ -59,8 +63,8 @@ export interface RecoveredLog {
  *
  * - The torn end of the log, if the machine went down and the record lies behind what is known to be on disk. The log
  *   ends there.
- * - Damage, if it lies before that, or if valid records follow and only the process was killed, or the disk does not give
- *   the record back. Damage is reported, skipped and left for repair. It is never cut off, and no record behind it is lost.
+ * - Damage, if it lies before that, or if valid records follow and nothing shows that a power failure may have torn it, or
+ *   the disk does not give the record back. Damage is reported, skipped and left for repair. It is never cut off, and no record behind it is lost.
  */
 export function recoverLog(
   files: LogFiles,
@@ -140,7 +144,7 @@ function findDamageEnd(
   options: RecoverLogOptions,
   lastStoreTimestamp: number,
 ): number {
-  const { durableThrough, durableTime, onlyKilled } = options
+  const { crashed, durableThrough, durableTime, lacksCheckpoint, onlyKilled } = options
   if (walker.at < durableThrough) {
     const to = walker.search(walker.at + 1, Math.min(files.endOffset, durableThrough))
     return to < 0 ? durableThrough : to
@@ -155,10 +159,23 @@ function findDamageEnd(
     if (to < 0 && readError !== null) throw readError
     return to
   }
-  if (durableTime === 0) return -1
+  // Zeros at the end of a closed log are its end, even if files of a later state of the store follow.
+  const mayBeTorn = crashed || walker.isBlankSpace()
+  const next = lacksCheckpoint || !mayBeTorn ? nextRecord(walker, files) : -1
+  if (next >= 0 || durableTime === 0) return next
   // Once the checkpoint's time is reached, only records of the same millisecond can be missing. The rest of the file, and
   // the next one that Apache's broker has preallocated, are up to 2 GiB of zeros.
   const limit = lastStoreTimestamp >= durableTime ? walker.at + SEARCH_BYTES : files.endOffset
   const to = walker.search(walker.at + 1, Math.min(files.endOffset, limit))
   return to >= 0 && walker.view.storeTimestamp <= durableTime ? to : -1
+}
+
+/** Returns where the next valid record behind `walker.at` begins, nearby or in a later file; −1 if there is none. */
+function nextRecord(walker: LogWalker, files: LogFiles): number {
+  const later = files
+    .fileStarts()
+    .find((start) => start > walker.at && storeTimeNow(files, start) >= 0)
+  const limit =
+    later === undefined ? Math.min(files.endOffset, walker.at + SEARCH_BYTES) : files.endOffset
+  return walker.search(walker.at + 1, limit)
 }
