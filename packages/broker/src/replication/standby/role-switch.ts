@@ -138,6 +138,7 @@ export class RoleSwitch {
       promotion: 'founder',
       epoch,
       previousEpoch: state.epoch,
+      before: { epoch: state.epoch, previousEpoch: state.previousEpoch, forkAt: state.forkAt },
       forkAt,
       ownFrom: -1,
       group: state.group || this.newGroup(state),

@@ -4,7 +4,7 @@ import { hasFieldsOf, type SiteState, type Switch, withSites } from './site-stat
 
 const NOTE_BYTES_MAX = 16 << 10
 
-export interface SiteNote extends Switch, Pick<SiteState, 'otherSites' | 'role'> {
+export interface SiteNote extends Switch, Pick<SiteState, 'before' | 'otherSites' | 'role'> {
   readonly address: string
   /** The NameServers of the sender's site. */
   readonly site: string
@@ -27,10 +27,10 @@ export interface SiteNote extends Switch, Pick<SiteState, 'otherSites' | 'role'>
   readonly lag?: StandbyLag | undefined
 }
 
+const NO_SWITCH: Switch = { epoch: 0, previousEpoch: 0, forkAt: 0 }
+
 const MODEL: SiteNote = {
-  epoch: 0,
-  previousEpoch: 0,
-  forkAt: 0,
+  ...NO_SWITCH,
   role: 'primary',
   otherSites: [],
   address: '',
@@ -56,7 +56,8 @@ export function decodeNote(body: Buffer): SiteNote | null {
   if (body.length > NOTE_BYTES_MAX) return null
   try {
     const note: unknown = JSON.parse(body.toString())
-    return hasFieldsOf(MODEL, note) ? note : null
+    const isValid = hasFieldsOf(MODEL, note) && hasFieldsOf(NO_SWITCH, note.before ?? NO_SWITCH)
+    return isValid ? note : null
   } catch {
     // The caller reports it.
     return null
@@ -72,12 +73,26 @@ export function changeFor(
   note: SiteNote,
   isSameSite: boolean,
 ): Partial<SiteState> | null {
+  const saysPrimaryHere = isSameSite === (note.role === 'primary')
+  // A new member or a restored backup knows no other site, and has missed nothing.
+  const hasMissed = note.previousEpoch > own.epoch && own.otherSites.length > 0
+  if (own.role === 'primary' && saysPrimaryHere && hasMissed) {
+    // The other site was the primary in between, and this log lacks its messages. The next note names the latest switch.
+    const missed =
+      note.before?.epoch === note.previousEpoch
+        ? note.before
+        : { ...NO_SWITCH, epoch: note.previousEpoch }
+    const sites = isSameSite ? note.otherSites : [note.site]
+    return demotion(own, missed, withSites(own.otherSites, own.standbyOf, ...sites))
+  }
   if (!isSameSite && note.role === 'standby') {
     const isNew = own.role === 'primary' && note.site !== '' && !own.otherSites.includes(note.site)
-    return isNew ? { otherSites: withSites(own.otherSites, note.site) } : null
+    if (!isNew) return null
+    const epoch = note.previousEpoch > own.epoch ? { epoch: note.previousEpoch } : {}
+    return { ...epoch, otherSites: withSites(own.otherSites, note.site) }
   }
   if (note.epoch <= own.epoch) return null
-  const { epoch, forkAt, previousEpoch } = note
+  const { before, epoch, forkAt, previousEpoch } = note
   const role = isSameSite ? note.role : 'standby'
   const sites = isSameSite ? note.otherSites : [note.site]
   // The operator's address for a site is more likely to be reachable than the one that the site uses itself.
@@ -86,8 +101,17 @@ export function changeFor(
     own.standbyOf,
     ...(own.role === 'standby' ? [] : sites),
   )
-  const change = { epoch, forkAt, previousEpoch, role, otherSites }
+  const change = { epoch, forkAt, previousEpoch, before, role, otherSites }
   if (role === own.role) return change
   if (role === 'primary') return { ...change, promotion: 'replica', ownFrom: -1 }
-  return { ...change, isSeeded: true, ownFrom: previousEpoch === own.epoch ? forkAt : 0 }
+  return { ...demotion(own, note, otherSites), before }
+}
+
+function demotion(
+  own: SiteState,
+  { epoch, forkAt, previousEpoch }: Switch,
+  otherSites: readonly string[],
+): Partial<SiteState> {
+  const ownFrom = previousEpoch === own.epoch ? forkAt : 0
+  return { epoch, forkAt, previousEpoch, role: 'standby', otherSites, isSeeded: true, ownFrom }
 }

@@ -19,6 +19,8 @@ export interface Switch {
 }
 
 export interface SiteState extends Switch {
+  /** The switch before the latest one, for brokers that have missed both. */
+  readonly before?: Switch | undefined
   readonly role: 'primary' | 'standby'
   /** The NameServers of each other site. */
   readonly otherSites: readonly string[]

@@ -174,10 +174,11 @@ export class Site {
 
   private note(): SiteNote {
     const { advertised, config, ha, identity, siteFile, store, topics } = this.deps
-    const { epoch, forkAt, otherSites, previousEpoch, role } = siteFile.state
+    const { before, epoch, forkAt, otherSites, previousEpoch, role } = siteFile.state
     return {
       epoch,
       previousEpoch,
+      before,
       forkAt,
       role,
       otherSites,
