@@ -107,7 +107,7 @@ function joinRaftGroup(
   if (report.damaged.length > 0) tables.skipped(report.damaged[0]!.from)
   const member = new RaftMember(config, { ...deps, ...parts })
   // The store's previous role is overwritten only now that the Raft state has it.
-  base.replicaState.started(true, identity.replicaSetId !== null)
+  base.replicaState.started(true, identity.replicaSetId !== null, store.maxPhysicalOffset)
   // Save changed topics and groups, and answer their requests, only once every later master has the change.
   committed.ready = (done) => member.whenCommitted(done)
   const { node } = member

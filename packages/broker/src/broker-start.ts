@@ -205,7 +205,7 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
     const { identity, replicaState } = this.base
     const { isSlave, wasSlave } = this.deps.facts
     assert(replicaState.wasSlave === wasSlave, 'the previous role has changed since the plan')
-    replicaState.started(isSlave, identity.replicaSetId !== null)
+    replicaState.started(isSlave, identity.replicaSetId !== null, this.base.store.maxPhysicalOffset)
   }
 
   foundReplicaSet(): void {

@@ -88,7 +88,11 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
   }
   const configured = { ...configuredRoleOf(config.values), replicaState: memory.replicaState }
-  const role = (): OpenRole => openRoleOf({ ...configured, isSlave: options.replica })
+  const role = (): OpenRole =>
+    openRoleOf(
+      { ...configured, isSlave: options.replica },
+      memory.siteFile.state.otherSites.length > 0,
+    )
   // A broker with replicas repairs its log instead of skipping it.
   const isSingle = (): boolean => !isReplicated(role())
   const missingLog = new MissingLog(options.root, { disk, log })

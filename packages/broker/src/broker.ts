@@ -34,7 +34,7 @@ import type { BrokerAddresses } from './name-servers/registration.ts'
 import { refuseMisdirected } from './peers/addressee.ts'
 import { replicationHost } from './peers/replication-host.ts'
 import { FileSizeFollower } from './replication/file-size-follower.ts'
-import { startReplication } from './replication/ha-services.ts'
+import { observeSlaves, startReplication } from './replication/ha-services.ts'
 import {
   forRole,
   forStandby,
@@ -450,6 +450,7 @@ export class Broker {
     this.timer = this.deps.env.clock.after(HOUSEKEEPING_MS, () => {
       runInSlices(this.deps.env.clock, scanClients(services), () => {})
       services.expiry.ages.detectStep()
+      observeSlaves(services)
       this.housekeep(services)
     })
   }

@@ -35,10 +35,12 @@ import {
   waitingRecord,
 } from '../lag/waiting-messages.ts'
 import { readMessage } from '../redelivery/read-message.ts'
+import type { SiteFile } from '../replication/standby/site-state.ts'
 import { realTopicOf } from '../rights/source-topics.ts'
 import { firstDenied, refusalOfStored } from '../rights/stored-rights.ts'
 
 export interface QueryMessageDeps extends WaitingMessagesDeps {
+  siteFile: Pick<SiteFile, 'state'>
   config: BrokerConfig
   rehearsalHosts: RehearsalHosts | null
   role: Role
@@ -136,10 +138,20 @@ async function viewMessage(
 }
 
 /** Answers a replica that repairs a range of its log. */
-async function copyRange({ store }: QueryMessageDeps, from: number, to: number): Promise<Answer> {
+async function copyRange(
+  { siteFile, store }: QueryMessageDeps,
+  from: number,
+  to: number,
+): Promise<Answer> {
   if (from < 0 || to <= from) {
     return refuse(ResponseCode.SYSTEM_ERROR, `copyEnd ${to} must be above the offset ${from}`)
   }
+  const { ownFrom } = siteFile.state
+  if (ownFrom >= 0 && to > ownFrom)
+    return refuse(
+      ResponseCode.SERVICE_NOT_AVAILABLE,
+      `this former primary may have other records from offset ${ownFrom} on`,
+    )
   try {
     const piece = await store.readPiece(from, to)
     const fields = encodeHeader(CopyRangeResponseHeader, { copyFrom: piece.from })

@@ -102,7 +102,7 @@ export const storeKeys = {
     type: 'string',
     default: '',
     reloadable: true,
-    help: 'Comma-separated commit log ranges, such as 4096-8192, whose lost messages `doctor`, the console and the gauges no longer report. `doctor` gives the range of each loss. The broker still repairs a range if a copy returns.',
+    help: 'Comma-separated commit log ranges, such as 4096-8192, whose lost messages `doctor`, the console and the gauges no longer report, and for which readers no longer wait for a replica that is down. `doctor` gives the range of each loss. The broker still repairs a range if a copy returns.',
   },
 } as const
 

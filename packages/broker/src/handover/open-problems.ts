@@ -58,11 +58,18 @@ function refusalOf(config: BrokerConfig, deps: Deps): OpenRefusal | null {
   const { disk } = deps
   const root = config.values.storePathRootDir
   // This applies the role of the site to the settings.
-  void new SiteFile(config, { ...deps, log: silentLogger }, readRehearsalMark(disk, root) !== null)
+  const { state } = new SiteFile(
+    config,
+    { ...deps, log: silentLogger },
+    readRehearsalMark(disk, root) !== null,
+  )
   const { values } = config
   const configured = configuredRoleOf(values)
   if (configured.isRaft) checkRaftState(values, disk)
-  const role = openRoleOf({ ...configured, replicaState: readReplicaState(root, deps) })
+  const role = openRoleOf(
+    { ...configured, replicaState: readReplicaState(root, deps) },
+    state.otherSites.length > 0,
+  )
   const layout = {
     root,
     commitLogFolder: values.storePathCommitLog,

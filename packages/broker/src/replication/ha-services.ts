@@ -9,6 +9,7 @@ import type { TableFile } from '../persist/table-file.ts'
 import { haMasterOptions, haSlaveOptions, storeNoteOf } from './ha-options.ts'
 import { LogConflicts, type LogConflictsDeps } from './log-conflicts.ts'
 import type { RaftMember } from './raft/raft-member.ts'
+import { UNNAMED } from './replica-state.ts'
 import { standbyReplication } from './standby/standby-log.ts'
 
 /** Replication of the log, either between a master and its slaves or within a Raft group. */
@@ -93,6 +94,20 @@ async function saveFollower(
   while ((await files.replicaState.saveSoon()) !== null) {
     await sleep(env.clock, SAVE_AGAIN_MS)
   }
+}
+
+/** Tells a master's ReplicaState which slaves are connected. */
+export function observeSlaves({
+  ha,
+  replicaState,
+  store,
+}: Pick<HaServiceDeps, 'replicaState' | 'store'> & { ha: HaServices }): void {
+  if (ha.raft !== null || ha.master === null) return
+  const connected = ha.master.peers.map(({ identity }) => identity?.brokerId ?? UNNAMED)
+  replicaState.observe(connected, {
+    start: store.minPhysicalOffset,
+    end: store.replication.appended,
+  })
 }
 
 /** How long a master that stops waits at most until its slaves have the end of the log. */

@@ -7,15 +7,19 @@ import {
   type HeaderInput,
   RequestCode,
   ResponseCode,
+  STANDBY_ID_BASE,
   ViewMessageRequestHeader,
 } from '@apogee/protocol'
 import type { RemotingClient, Response } from '@apogee/remoting'
 import type { FetchCopy, MessageStore } from '@apogee/store'
+import { acknowledgedRanges } from '../config/acknowledged-losses.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import { queryMembers } from '../peers/queries.ts'
 import type { RaftMember } from './raft/raft-member.ts'
-import type { ReplicaState } from './replica-state.ts'
+import { type ReplicaState, UNNAMED } from './replica-state.ts'
+import type { SiteFile } from './standby/site-state.ts'
 
 /** How long a reader waits for a copy, for each broker that may have one. */
 const TIMEOUT_MS = 2000
@@ -23,14 +27,13 @@ const LARGE_BYTES = 64 << 10
 const LARGE_TIMEOUT_MS = 5000
 /** How many slaves are asked at most. */
 const SLAVES_MAX = 8
-/** How long a master or slave that no NameServer lists still counts as one that may return with a copy. */
-const ABSENT_MAX_MS = 600_000
 
 export type ViewHeader = HeaderInput<typeof ViewMessageRequestHeader>
 
 export interface RecordCopiesDeps {
   clock: Clock
-  replicaState: Pick<ReplicaState, 'copyHolders'>
+  replicaState: Pick<ReplicaState, 'holdersOf'>
+  siteFile: Pick<SiteFile, 'state'>
   /** For requests to NameServers. */
   client: Pick<RemotingClient, 'invoke'>
   /** For requests to brokers: it reaches only those of this broker's replica set. */
@@ -42,7 +45,7 @@ export interface RecordCopiesDeps {
 
 /**
  * Fetches records from brokers that have the same log: a master and its slaves, or the other members of a Raft
- * group. Apache's brokers and Apogee's both answer VIEW_MESSAGE_BY_ID with the bytes at an offset of the log.
+ * group, and then the standbys. Apache's brokers and Apogee's both answer VIEW_MESSAGE_BY_ID with the bytes at an offset of the log.
  */
 export class RecordCopies {
   /** The brokerId of each slave by its address for clients, as a NameServer has listed them last. */
@@ -53,8 +56,6 @@ export class RecordCopies {
   private readonly deps: RecordCopiesDeps
   /** The broker that has provided the last copy. It is asked first, so that a silent one does not delay every piece. */
   private lastSource: string | null = null
-  /** When a replica was first and last found to be absent. */
-  private absence = { sinceMs: 0, lastMs: Number.NEGATIVE_INFINITY }
 
   constructor(config: BrokerConfig, deps: RecordCopiesDeps) {
     this.config = config
@@ -82,7 +83,10 @@ export class RecordCopies {
     const request = { offset, isForCopy: true, copyEnd: offset + size }
     const timeoutMs = size > LARGE_BYTES ? LARGE_TIMEOUT_MS : TIMEOUT_MS
     const { copy, silent } = await this.askAll(request, timeoutMs, isWanted)
-    return copy ?? { from, isFinal: silent === 0 }
+    // Readers wait for a replica that may have a copy until it responds, or until an operator gives the range up.
+    const acknowledged = acknowledgedRanges(this.config.values.acknowledgedLosses) ?? []
+    const isGivenUp = acknowledged.some((range) => range.from <= offset && offset < range.to)
+    return copy ?? { from, isFinal: silent === 0 || isGivenUp }
   }
 
   /** Asks one replica after the other. `silent` counts those that may have a copy, but have not answered. */
@@ -100,23 +104,29 @@ export class RecordCopies {
       this.lastSource = isCopy ? address : null
       return isCopy ? answer.body : null
     }
-    const known = [this.lastSource ?? [], ...this.connected.values()].flat()
-    for (const address of known) {
-      const copy = await askOnce(address)
-      if (copy !== null) return { copy, silent: 0 }
+    const known = (): Promise<string[]> =>
+      Promise.resolve([this.lastSource ?? [], ...this.connected.values()].flat())
+    const lists: string[][] = []
+    for (const list of [
+      known,
+      () => this.holders(),
+      () => this.siblings(),
+      () => this.standbys(),
+    ]) {
+      lists.push(await list())
+      for (const address of lists.at(-1)!) {
+        const copy = await askOnce(address)
+        if (copy !== null) return { copy, silent: 0 }
+      }
     }
-    const holders = await this.holders()
-    for (const address of holders) {
-      const copy = await askOnce(address)
-      if (copy !== null) return { copy, silent: 0 }
+    const [, holders, siblings, standbys] = lists as [string[], string[], string[], string[]]
+    const silent = [...holders, ...siblings, ...standbys].filter(
+      (address) => answered.get(address) !== true,
+    )
+    return {
+      copy: null,
+      silent: silent.length + this.unlistedCount(header.offset, holders, standbys),
     }
-    const siblings = await this.siblings()
-    for (const address of siblings) {
-      const copy = await askOnce(address)
-      if (copy !== null) return { copy, silent: 0 }
-    }
-    const silent = [...holders, ...siblings].filter((address) => answered.get(address) !== true)
-    return { copy: null, silent: silent.length + this.awaitedCount(holders) }
   }
 
   /** Resolves to null when the broker does not answer, or cannot look for the record now. */
@@ -131,19 +141,34 @@ export class RecordCopies {
     return isPutOff ? null : answer
   }
 
-  /** Returns how many replicas have no known address, but may still return: a slave's master, or a master's slaves. */
-  private awaitedCount(holders: readonly string[]): number {
-    const { clock, raft, replicaState } = this.deps
-    if (raft !== null) return 0
+  /** Returns how many brokers have no known address, but may return with a copy of the record at `offset`. */
+  private unlistedCount(
+    offset: number,
+    holders: readonly string[],
+    standbys: readonly string[],
+  ): number {
+    const { raft, replicaState } = this.deps
+    const ofOtherSite = this.otherSites.length > 0 && standbys.length === 0 ? 1 : 0
+    if (raft !== null) return ofOtherSite
+    if (this.isSlave) return ofOtherSite + 1 - holders.length
     const listed = holders.map((address) => this.slaveIds.get(address))
-    const absent = this.isSlave
-      ? 1 - holders.length
-      : replicaState.copyHolders.filter((brokerId) => !listed.includes(brokerId)).length
-    const nowMs = clock.monotonicMs()
-    const isOngoing = absent > 0 && nowMs - this.absence.lastMs < ABSENT_MAX_MS
-    const sinceMs = isOngoing ? this.absence.sinceMs : nowMs
-    this.absence = { sinceMs, lastMs: absent > 0 ? nowMs : Number.NEGATIVE_INFINITY }
-    return nowMs - sinceMs < ABSENT_MAX_MS ? absent : 0
+    const isListed = (brokerId: number): boolean =>
+      brokerId === UNNAMED ? holders.length + standbys.length > 0 : listed.includes(brokerId)
+    return ofOtherSite + replicaState.holdersOf(offset).filter((id) => !isListed(id)).length
+  }
+
+  /** The NameServers of the standby site, on a broker of the primary site. */
+  private get otherSites(): readonly string[] {
+    const { otherSites, role } = this.deps.siteFile.state
+    return role === 'primary' ? otherSites : []
+  }
+
+  private async standbys(): Promise<string[]> {
+    const members = await this.membersAt(this.otherSites.flatMap(nameServers))
+    return (members ?? [])
+      .filter(([brokerId]) => brokerId >= STANDBY_ID_BASE)
+      .slice(0, SLAVES_MAX)
+      .map(([, address]) => address)
   }
 
   private get isSlave(): boolean {
@@ -197,19 +222,22 @@ export class RecordCopies {
     return master === undefined ? [] : [master]
   }
 
-  /** Returns the slaves' addresses from the first NameServer that answers. */
   private async slaves(): Promise<string[]> {
-    const { config, deps } = this
-    for (const nameServer of config.nameServers) {
-      const body = await queryMembers(deps, nameServer, config, TIMEOUT_MS)
-      if (body === null) continue
-      const members = [...(body.brokerMemberGroup?.brokerAddrs ?? [])]
-      this.slaveIds = new Map(members.map(([brokerId, address]) => [address, brokerId]))
-      return members
-        .filter(([brokerId]) => brokerId !== 0)
-        .slice(0, SLAVES_MAX)
-        .map(([, address]) => address)
+    const members = await this.membersAt(this.config.nameServers)
+    if (members === null) return []
+    this.slaveIds = new Map(members.map(([brokerId, address]) => [address, brokerId]))
+    return members
+      .filter(([brokerId]) => brokerId !== 0)
+      .slice(0, SLAVES_MAX)
+      .map(([, address]) => address)
+  }
+
+  /** Resolves to the brokers of this name at the first NameServer that answers; null if none does. */
+  private async membersAt(servers: readonly string[]): Promise<[number, string][] | null> {
+    for (const nameServer of servers) {
+      const body = await queryMembers(this.deps, nameServer, this.config, TIMEOUT_MS)
+      if (body !== null) return [...(body.brokerMemberGroup?.brokerAddrs ?? [])]
     }
-    return []
+    return null
   }
 }

@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import { ApogeeError, type Logger } from '@apogee/base'
 import { type Clock, sleep } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
 import type { RecordCopies } from './record-copies.ts'
@@ -15,7 +15,7 @@ interface RepairBeforeServingDeps {
 /**
  * Waits until the slaves have repaired the log of a starting master, or have no copy. A queue that does not know its bounds
  * would otherwise let consumers skip its first messages, and give the offsets of its last ones to new messages.
- * Gives up after `waitMs` without progress; the repair then continues in the background.
+ * Rejects with STORE_REPAIR_PENDING after `waitMs` without progress.
  */
 export async function repairBeforeServing(
   waitMs: number,
@@ -35,13 +35,18 @@ export async function repairBeforeServing(
       repairedBytes = replication.repairedBytes
       progressMs = clock.monotonicMs()
     }
-    if (clock.monotonicMs() - progressMs >= waitMs) {
-      log.error(
-        { event: 'log_repair_incomplete', waitMs },
-        'No slave has provided the damaged records in time; the master serves clients, and consumers may never receive those messages',
-      )
-      return
-    }
+    if (clock.monotonicMs() - progressMs >= waitMs) throw pendingError(store)
     await sleep(clock, POLL_MS)
   }
+}
+
+function pendingError({ damageReport }: MessageStore): ApogeeError {
+  const pending = damageReport.open.filter(
+    ({ isLost, kind }) => !isLost && (kind === 'record' || kind === 'log_file'),
+  )
+  const ranges = pending.map(({ from, to }) => `${from}-${to}`).join()
+  return new ApogeeError(
+    'STORE_REPAIR_PENDING',
+    `the commit log is damaged, the checksums of the consume queues are missing, and a replica that may have a copy does not respond: start the slaves and the standby; to start without the damaged messages, set acknowledgedLosses=${ranges}`,
+  )
 }

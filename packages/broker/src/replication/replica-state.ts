@@ -17,6 +17,11 @@ export interface PendingTailRecovery {
  */
 export type LogOrigin = 'copied' | 'own' | 'unproven'
 
+/** Stands for a replica whose brokerId is unknown: an Apache slave, or the master that this broker has replaced. */
+export const UNNAMED = 0
+/** The offset of an UNNAMED slave while it is connected. */
+const CONNECTED = Number.MAX_SAFE_INTEGER
+
 /**
  * The facts that a broker remembers for its next start about the brokers that share its name. They are saved in
  * config/replicaState.json, which Apache does not have.
@@ -31,8 +36,9 @@ export class ReplicaState {
   origin: LogOrigin = 'unproven'
   /** Set by `store convert` or the first start on an Apache store, and kept until it runs outside a Raft group. */
   converted: ConvertedMember | undefined
+  /** On a master: the replicas that are not connected, by brokerId. Each may have a copy of the log below its offset. */
+  readonly absent: Map<number, number> = new Map()
   private known: Set<number> | null = null
-  private missedAtStart: readonly number[] = []
   /** Null until `started`. A Raft member counts as a slave. */
   private runsAs: 'master' | 'slave' | null = null
 
@@ -44,9 +50,14 @@ export class ReplicaState {
     return this.known === null ? null : [...this.known]
   }
 
-  /** The brokerIds of the slaves that may have a copy of the log, including those that were missing at this start. */
-  get copyHolders(): readonly number[] {
-    return [...(this.known ?? []), ...this.missedAtStart]
+  /** On a master: returns the brokerIds of the replicas that may have a copy of the record at `offset`. */
+  holdersOf(offset: number): number[] {
+    const all = new Set([
+      ...(this.known ?? []),
+      ...this.absent.keys(),
+      ...(this.wasSlave ? [UNNAMED] : []),
+    ])
+    return [...all].filter((id) => offset < (this.absent.get(id) ?? Number.POSITIVE_INFINITY))
   }
 
   load(wasSlave: boolean, slaves: readonly number[] | null): void {
@@ -56,10 +67,12 @@ export class ReplicaState {
   }
 
   /** Records that the broker starts in the role that its configuration names. */
-  started(isSlave: boolean, hasReplicaSet: boolean): void {
+  started(isSlave: boolean, hasReplicaSet: boolean, logEnd: number): void {
     assert(this.runsAs === null, 'the role is recorded twice')
     this.runsAs = isSlave ? 'slave' : 'master'
     if (this.wasSlave === isSlave && this.known !== null) return
+    if (isSlave) this.absent.clear()
+    else if (this.wasSlave && !this.known?.size) this.absent.set(UNNAMED, logEnd)
     this.origin = isSlave && !hasReplicaSet ? 'own' : 'unproven'
     this.wasSlave = isSlave
     if (isSlave) this.tailRecovery = null
@@ -76,9 +89,25 @@ export class ReplicaState {
 
   follows(brokerId: number): void {
     assert(this.runsAs !== 'slave', 'a slave records a follower', brokerId)
-    if (this.known?.has(brokerId) === true) return
+    const wasAbsent = this.absent.delete(brokerId)
+    if (this.known?.has(brokerId) === true && !wasAbsent) return
+    // A former master returns under a brokerId of its own.
+    if (!wasAbsent) this.absent.delete(UNNAMED)
     this.known = new Set([...(this.known ?? []), brokerId])
     this.onChange()
+  }
+
+  /** Takes the brokerIds of the slaves that are connected to this master, and the range of its log. Call it regularly. */
+  observe(connected: readonly number[], log: { start: number; end: number }): void {
+    const { absent } = this
+    const before = JSON.stringify([...absent])
+    const present = (this.slaves ?? []).filter((id) => !absent.has(id))
+    if (absent.get(UNNAMED) === CONNECTED) present.push(UNNAMED)
+    for (const id of present) if (!connected.includes(id)) absent.set(id, log.end)
+    if (connected.includes(UNNAMED)) absent.set(UNNAMED, CONNECTED)
+    for (const [id, end] of absent)
+      if (end <= log.start && this.known?.has(id) !== true) absent.delete(id)
+    if (JSON.stringify([...absent]) !== before) this.onChange()
   }
 
   compared(origin: LogOrigin): void {
@@ -95,9 +124,9 @@ export class ReplicaState {
   }
 
   /** Records that the end of the log is settled. A `missing` slave is waited for again only after it has followed again. */
-  endTailRecovery(missing: readonly number[]): void {
+  endTailRecovery(missing: readonly number[], logEnd: number): void {
     assert(this.runsAs === null, 'a tail recovery ends after the start')
-    this.missedAtStart = missing
+    for (const id of missing) if (!this.absent.has(id)) this.absent.set(id, logEnd)
     const known = this.slaves?.filter((id) => !missing.includes(id)) ?? []
     if (this.tailRecovery === null && known.length === this.known?.size) return
     this.known = new Set(known)

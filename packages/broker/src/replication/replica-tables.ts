@@ -78,7 +78,7 @@ export function offsetResetTable(resets: OffsetResets): PersistedTable {
 /**
  * config/replicaState.json, which Apache does not have:
  * `{"wasSlave":false,"slaves":[1,2],"origin":"unproven","takeBackFrom":1,"isChosen":false}`. The last two members are there
- * only during a tail recovery.
+ * only during a tail recovery, and `"absent":[[2,4096]]` only while a replica is not connected.
  */
 export function replicaStateTable(state: ReplicaState): PersistedTable {
   return {
@@ -90,17 +90,21 @@ export function replicaStateTable(state: ReplicaState): PersistedTable {
         ['slaves', [...(slaves ?? [])]],
         ['origin', origin],
       ]
+      if (state.absent.size > 0) fields.push(['absent', [...state.absent]])
       if (state.converted) fields.push(['converted', new Map(Object.entries(state.converted))])
       if (tailRecovery !== null)
         fields.push(['takeBackFrom', tailRecovery.brokerId], ['isChosen', tailRecovery.isChosen])
       return jsonText(new Map(fields), 'pretty')
     },
     decode: (text) => {
-      const { converted, isChosen, origin, slaves, takeBackFrom, wasSlave } = JSON.parse(
+      const { absent, converted, isChosen, origin, slaves, takeBackFrom, wasSlave } = JSON.parse(
         text,
       ) as Record<string, unknown>
       const ids = Array.isArray(slaves) ? slaves.filter((id) => Number.isSafeInteger(id)) : null
       state.load(wasSlave === true, ids as number[] | null)
+      for (const entry of Array.isArray(absent) ? absent : [])
+        if (Array.isArray(entry) && entry.every(Number.isSafeInteger))
+          state.absent.set(entry[0], entry[1])
       if (isConvertedMember(converted)) state.converted = converted
       if (origin === 'copied' || origin === 'own') state.origin = origin
       if (typeof takeBackFrom === 'number')

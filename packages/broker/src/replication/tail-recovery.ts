@@ -333,7 +333,7 @@ export class TailRecovery {
     // Without a table this start fails, and the next one must wait for the same slaves. They may also have the only copy
     // of a damaged range.
     const needsSlaves = this.deps.repairs.unusable.length > 0 || store.lacksRecords
-    replicaState.endTailRecovery(needsSlaves ? [] : missing)
+    replicaState.endTailRecovery(needsSlaves ? [] : missing, store.maxPhysicalOffset)
     if ((await files.replicaState.saveSoon()) === null) store.clearEndMissing()
     return result
   }

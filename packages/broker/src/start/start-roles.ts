@@ -14,7 +14,7 @@ export interface ConfiguredRole {
 
 /** These are known before the store opens. */
 export interface RoleFacts extends ConfiguredRole {
-  readonly replicaState: Pick<ReplicaState, 'copyHolders' | 'slaves' | 'wasSlave'>
+  readonly replicaState: Pick<ReplicaState, 'absent' | 'slaves' | 'wasSlave'>
 }
 
 export interface StoreRoleFacts {
@@ -34,10 +34,15 @@ export function configuredRoleOf(
   return { isRaft: values.enableDLegerCommitLog, isSlave: values.brokerRole === 'SLAVE' }
 }
 
-export function openRoleOf({ isRaft, isSlave, replicaState }: RoleFacts): OpenRole {
+export function openRoleOf(
+  { isRaft, isSlave, replicaState }: RoleFacts,
+  hasOtherSite: boolean,
+): OpenRole {
+  const { absent, slaves, wasSlave } = replicaState
   if (isRaft) return 'member'
-  if (isSlave || replicaState.copyHolders.length > 0) return 'replicated'
-  return replicaState.wasSlave || replicaState.slaves === null ? 'unknown' : 'alone'
+  if (isSlave || slaves?.length) return 'replicated'
+  if (hasOtherSite || wasSlave || absent.size > 0) return 'remote'
+  return slaves === null ? 'unknown' : 'alone'
 }
 
 /** `isInGroup`: the store has the state of a Raft group, and has not run outside it since. */

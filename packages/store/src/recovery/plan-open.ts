@@ -37,11 +37,12 @@ export interface StoreFacts {
  * The other brokers that have a copy of the log.
  *
  * - `alone`: none.
- * - `unknown`: a master that cannot tell, because it was a slave or has no list of its slaves.
+ * - `unknown`: a master that cannot tell, because it has no list of its slaves.
+ * - `remote`: a standby, or a former replica. It can repair the log, but the start does not ask it for the end of the log.
  * - `replicated`: a slave, or a master that has slaves.
  * - `member`: a member of a Raft group.
  */
-export type OpenRole = 'alone' | 'unknown' | 'replicated' | 'member'
+export type OpenRole = 'alone' | 'unknown' | 'remote' | 'replicated' | 'member'
 
 export interface OpenRefusal {
   readonly code:
@@ -74,12 +75,11 @@ export function planOpen(found: StoreFacts, role: OpenRole): OpenPlan {
   const forgets = forgetsCheckpoint(found, role)
   const facts = forgets ? { ...found, own: null } : found
   const damaged = damagedFiles(facts)
-  // No other role skips an absent log: a slave would discard its copy to follow a log that starts later.
-  if (role === 'alone') {
-    const refusal = missingEndRefusal(facts, damaged)
-    if (refusal !== null) return { refusal }
-    if (facts.files.length === 0) return { refusal: null, steps: continueAfterAbsentLog(facts) }
-  }
+  const refusal = role === 'alone' || role === 'remote' ? missingEndRefusal(facts, damaged) : null
+  if (refusal !== null) return { refusal }
+  // Every other role recreates the files, because another broker may have their records.
+  if (role === 'alone' && facts.files.length === 0)
+    return { refusal: null, steps: continueAfterAbsentLog(facts) }
   // Without replicas, the operator may have the only copy of such a file.
   const isRefused = !isReplicated(role) && damaged.some((one) => isGapOrTruncated(facts, one))
   const repaired = isRefused ? [] : damaged
@@ -88,7 +88,7 @@ export function planOpen(found: StoreFacts, role: OpenRole): OpenPlan {
 }
 
 export function isReplicated(role: OpenRole): boolean {
-  return role === 'replicated' || role === 'member'
+  return role !== 'alone' && role !== 'unknown'
 }
 
 /** A Raft member must not forget how far it has acknowledged the log. */

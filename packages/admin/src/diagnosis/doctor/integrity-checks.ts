@@ -17,7 +17,8 @@ const KINDS: ReadonlyMap<string, string> = new Map([
 const RECIPE = 'see "Messages are damaged" in docs/operating/recovery.md'
 const LOST_HINT =
   'start any replica that is down; if none has a copy, restore a backup or resend the data, and check the disk'
-const UNREPAIRED_HINT = `the broker keeps trying: start any replica that is down, and check the disk; ${RECIPE}`
+const UNREPAIRED_HINT =
+  'the broker keeps trying: start any replica that is down, and check the disk'
 const TABLE_HINT =
   'unless a replica repairs it, check its content, repeat any missing changes, and restart the broker; if nobody edited the file, check the disk'
 
@@ -84,16 +85,29 @@ function unrepairedCheck(target: string, damage: UnrepairedDamage): Check {
   // A broker without a replica cannot tell a damaged table from an edited one.
   const check = isTable
     ? warning('damage', target, `has found a checksum mismatch in ${place}`, TABLE_HINT)
-    : warning('damage', target, `has not yet repaired ${place}`, UNREPAIRED_HINT)
+    : warning('damage', target, `has not yet repaired ${place}`, unrepairedHint(damage))
   return { ...check, damage }
 }
 
-function lostHint({ from, kind, to }: UnrepairedDamage): string {
-  const isOfLog = (kind === 'record' || kind === 'log_file') && from !== undefined
-  if (!isOfLog) return `${LOST_HINT}; a restart of the broker clears this finding; ${RECIPE}`
+function unrepairedHint(damage: UnrepairedDamage): string {
+  if (!isOfLog(damage)) return `${UNREPAIRED_HINT}; ${RECIPE}`
+  const giveUp = `if that replica is lost, consumers wait until you run ${acknowledgement(damage)}`
+  return `${UNREPAIRED_HINT}; ${giveUp}; ${RECIPE}`
+}
+
+function lostHint(damage: UnrepairedDamage): string {
+  if (!isOfLog(damage))
+    return `${LOST_HINT}; a restart of the broker clears this finding; ${RECIPE}`
   const files = 'if log files were moved or are not mounted, stop the broker and put them back'
-  const clear = `to clear this finding, run \`apogee broker set-config acknowledgedLosses ${from}-${to} -b HOST:PORT\`, with any other ranges separated by commas`
-  return `${LOST_HINT}; ${files}; ${clear}; ${RECIPE}`
+  return `${LOST_HINT}; ${files}; to clear this finding, run ${acknowledgement(damage)}; ${RECIPE}`
+}
+
+function isOfLog({ from, kind }: UnrepairedDamage): boolean {
+  return (kind === 'record' || kind === 'log_file') && from !== undefined
+}
+
+function acknowledgement({ from, to }: UnrepairedDamage): string {
+  return `\`apogee broker set-config acknowledgedLosses ${from}-${to} -b HOST:PORT\`, with any other ranges separated by commas`
 }
 
 function checkOmitted(target: string, summary: DamageSummary): Check[] {
