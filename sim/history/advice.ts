@@ -77,6 +77,8 @@ function remedyRefusal(server: Server): void {
   const tables = /move (?:both|it and its .bak file) away/.test(message)
     ? message.match(/\/store\/\S+\.json/g)
     : null
+  // The operator starts the replicas at the end of the history.
+  if (message.includes('start the slaves')) return
   if (server.unmounted !== null && /mount/.test(message)) mount(server)
   else if (emptied !== undefined) volume.write(emptied, Buffer.alloc(0))
   else if (blank !== undefined) volume.write(blank, Buffer.alloc(LOG_FILE_BYTES))
@@ -100,6 +102,16 @@ const restart: Remedy = (history, finding) =>
 function startEmpty(history: History, finding: Finding): Promise<void> {
   const server = serverOf(history, finding)
   return history.scene.whileStopped(server, () => server.volume.remove(ROOT))
+}
+
+async function promoteStandby(history: History, finding: Finding): Promise<void> {
+  const { scene } = history
+  const isPrimary = (one: Server): boolean =>
+    one.site !== finding.site && one.brokerName === brokerNameOf(finding) && !one.isDown
+  const primary = scene.servers.filter(isPrimary)
+  await scene.stop(...primary)
+  await history.switchTo(finding.site, true)
+  for (const server of primary) server.resume()
 }
 
 const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
@@ -129,18 +141,24 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     },
   ],
   [
-    /To keep the standby's, stop the primary and run `apogee standby switch --accept-loss`/,
-    async (history, finding) => {
+    /(To keep the standby's, stop the primary .*)?To keep the primary's, (?:start the standby with an empty store|run `apogee broker resolve-divergence -b (\S+))/,
+    async (history, finding, [, maySwitch, name]) => {
       const { scene } = history
-      if (history.keepsMaster && /start the standby with an empty store/.test(finding.text))
-        return await startEmpty(history, finding)
-      const primary = scene.servers.filter(
-        (one) =>
-          one.site !== finding.site && one.brokerName === brokerNameOf(finding) && !one.isDown,
-      )
-      await scene.stop(...primary)
-      await history.switchTo(finding.site, true)
-      for (const server of primary) server.resume()
+      scene.ledger.note('failover')
+      if (maySwitch !== undefined && !history.keepsMaster) await promoteStandby(history, finding)
+      else if (name === undefined) await startEmpty(history, finding)
+      else await scene.admin(finding.site).divergences.resolve(name, { keep: 'master' })
+    },
+  ],
+  [
+    /Add standbyOf to the settings of the wrong broker, restart it/,
+    async ({ scene }, finding) => {
+      // Site b has that setting already.
+      const wrong = scene.at('a').filter(({ brokerName }) => brokerName === brokerNameOf(finding))
+      await scene.stop(...wrong)
+      for (const server of wrong) server.values.standbyOf = scene.nameServersOf('b').join()
+      for (const server of wrong) server.resume()
+      scene.primary = 'b'
     },
   ],
   [
@@ -172,7 +190,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
 
 const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
   [
-    /set-config acknowledgedLosses (\d+-\d+)/,
+    /to clear this finding, run `apogee broker set-config acknowledgedLosses (\d+-\d+)/,
     async (history, finding, [, range]) => {
       const { node, values } = serverOf(history, finding)
       values.acknowledgedLosses = [values.acknowledgedLosses ?? [], range].flat().join()

@@ -188,6 +188,8 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
   const { env, log } = deps
   const { clock, disk } = env
   const brokerAddr = (): string => services.advertised.brokerAddr
+  // Parts of the log are saved only while the store is closed.
+  const hasTails = countOpenTails({ ...services, disk }) > 0
   return [
     ...topicAdminHandlers({ ...services, clock }),
     ...groupAdminHandlers({ ...services, clock }),
@@ -205,8 +207,7 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
           info.set('openTransactions', String(await services.transactions.countOpen()))
           info.set('retirementStage', String(services.topics.retirementStage))
         }
-        if (services.site.exists)
-          info.set(OPEN_TAILS_KEY, String(countOpenTails({ ...services, disk })))
+        info.set(OPEN_TAILS_KEY, String(hasTails ? countOpenTails({ ...services, disk }) : 0))
         const { grpcAddress, remotingAddress } = services.advertised.proxy
         if (grpcAddress !== null) info.set('proxyGrpcAddress', grpcAddress)
         if (remotingAddress !== null) info.set('proxyRemotingAddress', remotingAddress)

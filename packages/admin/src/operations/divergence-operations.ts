@@ -9,6 +9,7 @@ import {
 import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import type { BrokerOperations, OfBroker } from './broker-operations.ts'
+import { isStandby } from './standby/site-status.ts'
 import { wait } from './wait.ts'
 
 /** A master and one of its slaves that each have messages which the other lacks. */
@@ -90,13 +91,14 @@ export class DivergenceOperations {
       const hint = 'both sides must be running, so that one can copy from the other'
       throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, message, { hint })
     }
-    const [masterAddress, slaveAddress] = [addressOf(0), addressOf(slaveId)]
+    // The master of a standby is registered at the other site.
+    for (const id of isStandby({ brokerId: slaveId }) ? [] : [0, slaveId]) addressOf(id)
     const part = loserId === 0 ? master : slave
     if (part === null) {
       const message = `the master of ${brokerName} runs a version that cannot truncate its commit log`
       throw new AdminError(AdminErrorCode.NOT_SUPPORTED, message, { hint: 'upgrade it first' })
     }
-    await this.transport.call(loserId === 0 ? masterAddress : slaveAddress, {
+    await this.transport.call(addressOf(loserId), {
       code: ApogeeRequestCode.GIVE_UP_DIVERGED_LOG,
       header: GiveUpDivergedLogRequestHeader,
       values: { slaveId, from: part.from },
@@ -120,7 +122,8 @@ export class DivergenceOperations {
           ({ broker, value }) =>
             broker.brokerId === id && value.get('replicationState') === 'following',
         )
-      if (!chosen.every(follows) || !runtimes.some(({ broker }) => broker.brokerId === 0)) continue
+      const hasMaster = runtimes.some(({ broker }) => broker.brokerId === 0 || isStandby(broker))
+      if (!chosen.every(follows) || !hasMaster) continue
       if (others.every(follows)) return true
       for (const one of divergencesIn(runtimes.filter(({ broker }) => broker.brokerId !== 0))) {
         if (!others.includes(one.slaveId) || told.has(one.slaveId)) continue

@@ -242,7 +242,9 @@ export class LogConflicts {
   }
 
   private textOf(divergences: readonly HaDivergence[]): string {
-    const hint = divergenceHint(this.config.values.brokerName)
+    const hint = this.deps.siteFile.isStandby
+      ? '`apogee doctor` says how to choose a side'
+      : divergenceHint(this.config.values.brokerName)
     return `${divergences.map(divergenceText).join('. ')}. Nothing was deleted: ${hint}`
   }
 }

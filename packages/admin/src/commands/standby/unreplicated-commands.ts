@@ -69,7 +69,8 @@ export const standbyUnreplicated: AdminCommand = command<
 >({
   name: null,
   path: ['standby', 'unreplicated'],
-  summary: 'List the messages that only the former primary site had',
+  summary:
+    'List the messages that only a former primary site, or the discarded side of a divergence, had',
   options: [
     { flags: '--bodies', key: 'withBody', help: 'include bodies and properties in JSON and YAML' },
     ...SITE_SELECTION,

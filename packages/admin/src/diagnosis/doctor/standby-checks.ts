@@ -26,7 +26,7 @@ export async function examineStandby(
 ): Promise<Check[]> {
   const brokers = statuses.map((one) => ({ ...one, site: siteOf(one.runtime) }))
   const sets = Map.groupBy(
-    brokers.filter(({ site }) => site !== null),
+    brokers.filter(({ runtime, site }) => site !== null || runtimeNumber(runtime, OPEN_TAILS_KEY)),
     ({ brokerName }) => brokerName,
   )
   const saved = await inParallel([...sets], ([name, set]) => checkSaved(transport, name, set))
@@ -134,7 +134,7 @@ async function checkSaved(
   brokers: readonly SiteBroker[],
 ): Promise<Check[]> {
   const standbys = brokers.flatMap(({ site }) =>
-    site!.standbys.filter(({ isConnected }) => isConnected),
+    (site?.standbys ?? []).filter(({ isConnected }) => isConnected),
   )
   const brief = transport.sparing(transport.timeoutMs)
   // The other site need not be reachable from here.

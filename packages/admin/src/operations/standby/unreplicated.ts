@@ -5,6 +5,7 @@ import {
   isDlqTopic,
   isRetryTopic,
   MessageConst,
+  OPEN_TAILS_KEY,
   parseDelayLevels,
   SystemTopic,
 } from '@apogee/protocol'
@@ -17,6 +18,7 @@ import { queryBroker } from '../message/key-query.ts'
 import { MessageSender, type SendPlace, writablePlaces } from '../message/message-sender.ts'
 import { resentMessage, resentPlace } from '../message/resent-place.ts'
 import { missing } from '../missing-brokers.ts'
+import { runtimeNumber } from '../runtime-values.ts'
 import { configAt } from '../server-config.ts'
 import { TopicOperations } from '../topic/topic-operations.ts'
 import { SavedLog } from './saved-log.ts'
@@ -69,8 +71,13 @@ export async function* walkUnreplicated(
   const all = sites.flatMap(({ brokers }) => brokers)
   for (const [name, brokers] of Map.groupBy(all, ({ brokerName }) => brokerName)) {
     const latestMs = Math.max(...brokers.map(({ site }) => site?.switchedAtMs ?? 0))
-    if (brokers.every(({ site }) => site === null) || options.signal?.aborted) continue
-    const current = brokers.filter(({ site }) => site?.switchedAtMs === latestMs)
+    const mayHaveSaved = brokers.some(
+      ({ runtime, site }) => site !== null || runtimeNumber(runtime, OPEN_TAILS_KEY),
+    )
+    if (!mayHaveSaved || options.signal?.aborted) continue
+    const current = brokers.filter(
+      ({ runtime, site }) => runtime !== null && (site?.switchedAtMs ?? 0) === latestMs,
+    )
     const log = await SavedLog.open(
       transport,
       name,

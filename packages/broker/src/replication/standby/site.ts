@@ -143,7 +143,7 @@ export class Site {
       this.peers.isReachable(peer) && peer.note!.source !== ''
     const rival = this.peers.remote.find(isRival)
     if (rival !== undefined) {
-      const message = `${rival.address} at the other site also accepts writes. Stop the wrong broker, move its store away, and start it with standbyOf`
+      const message = `${rival.address} at the other site also accepts writes. Add standbyOf to the settings of the wrong broker, restart it, and run \`apogee doctor\` at its site`
       return { code: 'STANDBY_TWO_PRIMARIES', message }
     }
     return (

@@ -49,9 +49,9 @@ export function standbyReplication(
         skipsLog: () => discardTables(deps),
         mayReseed: (master) => isOfReplicaSet() && (isReturning() || conflicts.hasExpired(master)),
         reseed,
-        onVerdict: (_ours, masters) => {
-          if (!isReturning() || !isOfReplicaSet()) return
-          if ((masters?.from ?? 0) >= siteFile.state.ownFrom) reseed()
+        onVerdict: (ours, masters) => {
+          if (!isReturning() || !isOfReplicaSet()) conflicts.ofSlave.onVerdict(ours, masters)
+          else if ((masters?.from ?? 0) >= siteFile.state.ownFrom) reseed()
           else restart({ cause: 'diverged', at: 0 })
         },
       },
@@ -59,6 +59,7 @@ export function standbyReplication(
       onVerified: (master) => {
         if (master?.replicaSetId) identity.join(master.replicaSetId)
         replicaState.compared('copied')
+        conflicts.agreed(deps.config.values.brokerId)
       },
     },
   )

@@ -1,4 +1,4 @@
-import { LimitedLog } from '@apogee/base'
+import { LimitedLog, shellWord } from '@apogee/base'
 import { sleep } from '@apogee/env'
 import { ApogeeRequestCode, ResponseCode, type StandbyLag } from '@apogee/protocol'
 import { nameServers } from '../../config/name-server-addresses.ts'
@@ -89,7 +89,8 @@ export class Standby {
       return { code: 'STANDBY_PRIMARY_UNREACHABLE', message }
     }
     const { masterAddress, problem } = ha.slave!.status
-    if (problem?.code === 'HA_DIVERGED_TOO_FAR') return DIVERGED
+    if (problem?.code === 'HA_DIVERGED_TOO_FAR')
+      return diverged(config.values.brokerName, siteFile.state.isSeeded)
     if (problem?.code === 'HA_CONNECTION_LOST') {
       const message = `the replication port ${masterAddress} cannot be used: ${problem.message}. Check the firewall, and haAllowedPeers at the primary site`
       return { code: problem.code, message }
@@ -177,10 +178,17 @@ export class Standby {
   }
 }
 
-const DIVERGED: SiteProblem = {
-  code: 'STANDBY_DIVERGED',
-  message:
-    "the standby has messages that the primary lacks, probably because the primary's store was lost or restored. To keep the standby's, stop the primary and run `apogee standby switch --accept-loss`. To keep the primary's, start the standby with an empty store",
+function diverged(brokerName: string, canBePromoted: boolean): SiteProblem {
+  const advice = [
+    ...(canBePromoted
+      ? ["To keep the standby's, stop the primary and run `apogee standby switch --accept-loss`."]
+      : []),
+    `To keep the primary's, run \`apogee broker resolve-divergence -b ${shellWord(brokerName)} --keep master\` with the NameServers of the standby site.`,
+    "The other side's messages are saved, and can be resent",
+  ]
+  const cause =
+    "the standby has messages that the primary lacks, probably because the primary's store was lost or restored"
+  return { code: 'STANDBY_DIVERGED', message: `${cause}. ${advice.join(' ')}` }
 }
 
 export function failed(reason: string): SiteProblem {
