@@ -1,4 +1,5 @@
 import { GroupTable, lazyMap, type Steps } from '@apogee/base'
+import type { HaLoss } from '@apogee/protocol'
 import type { ConfigText } from '@apogee/store'
 import { piecewiseText, writeRows } from '../persist/table-text.ts'
 import type { PersistedTable } from '../persist/tables.ts'
@@ -66,6 +67,21 @@ export class LogBreaks implements PersistedTable {
   addFork(position: number, atMs: number): void {
     this.started({ position, atMs, kind: 'loss', isFork: true }, this.lockId, false)
     this.onChange()
+  }
+
+  /** The losses, as a master tells them to its replicas. */
+  get losses(): HaLoss[] {
+    const losses = this.all.filter(({ kind }) => kind === 'loss')
+    return losses.map(({ atMs, isFork, position }) => [position, Math.round(atMs), isFork ? 1 : 0])
+  }
+
+  /** Records the losses of a master from `from` on. A replica that takes over must rewind the same consumers. */
+  adopt(losses: readonly HaLoss[], from: number): void {
+    for (const [position, atMs, isFork] of losses) {
+      if (position < from || this.all.some((one) => Math.round(one.atMs) === atMs)) continue
+      if (isFork === 1) this.addFork(position, atMs)
+      else this.addLoss(position, atMs)
+    }
   }
 
   started(start: Omit<LogBreak, 'id'>, lockId: string | null, isMaster: boolean): void {

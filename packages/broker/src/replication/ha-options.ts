@@ -7,7 +7,7 @@ import type {
 import type { HaStoreNote } from '@apogee/protocol'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { allowedNetworks } from '../config/contradictions.ts'
-import type { StoreIdentity } from '../versions/store-identity.ts'
+import type { ReplicaOwners } from './replica-owners.ts'
 
 const MIB = 1 << 20
 /**
@@ -60,12 +60,19 @@ export function lostTailOptions(
 
 /** Returns the description of this broker's store for the other side of a replication connection. */
 export function storeNoteOf(
-  { identity, store }: { identity: StoreIdentity; store: { readonly expiredBelow: number } },
+  { identity, logBreaks, store }: Pick<ReplicaOwners, 'identity' | 'logBreaks' | 'store'>,
   address: string,
   takesBack: boolean,
 ): HaStoreNote {
   const { replicaSetId, storeId } = identity
-  return { storeId, replicaSetId, address, takesBack, expiredBelow: store.expiredBelow }
+  return {
+    storeId,
+    replicaSetId,
+    address,
+    takesBack,
+    expiredBelow: store.expiredBelow,
+    losses: logBreaks.losses,
+  }
 }
 
 /** Returns the options of a slave's connection to its master. */

@@ -40,7 +40,7 @@ const SAVE_AGAIN_MS = 1000
 /** Creates the replication for this broker's role. Nothing listens or connects yet. */
 export function haServices(config: BrokerConfig, deps: HaServiceDeps): ReplicationPair {
   const { values } = config
-  const { advertised, env, identity, log, replicaState, store, trust } = deps
+  const { advertised, env, log, store, trust } = deps
   const conflicts = new LogConflicts(config, { ...deps, clock: env.clock })
   const storeNote = (): HaStoreNote =>
     storeNoteOf(deps, advertised.brokerAddr, conflicts.recoversTail)
@@ -68,11 +68,7 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
         ...common,
         conflicts: conflicts.ofSlave,
         onDiverged: ({ at }) => deps.restart({ cause: 'diverged', at }),
-        onVerified: (master) => {
-          if (master?.replicaSetId) identity.join(master.replicaSetId)
-          replicaState.compared('copied')
-          conflicts.agreed(values.brokerId)
-        },
+        onVerified: conflicts.verified,
         onChange,
       })
   const services: ReplicationPair = {

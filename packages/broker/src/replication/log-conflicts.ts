@@ -97,6 +97,18 @@ export class LogConflicts {
       )
   }
 
+  /** This slave's log is proven to be a prefix of the master's. */
+  readonly verified = (master: HaStoreNote | null): void => {
+    const { identity, logBreaks, replicaState, store } = this.deps
+    if (master?.replicaSetId) identity.join(master.replicaSetId)
+    const { appended, minOffset } = store.replication
+    // A former master whose log ends at the loss knows that nothing was lost there.
+    const from = appended === minOffset ? 0 : appended + (replicaState.origin === 'copied' ? 0 : 1)
+    logBreaks.adopt(master?.losses ?? [], from)
+    replicaState.compared('copied')
+    this.agreed(this.config.values.brokerId)
+  }
+
   readonly ofMaster: MasterConflicts = {
     onVerdict: (slaveId, verdict, store) => this.onSlaveVerdict(slaveId, verdict, store),
     // Such a slave has not compared the logs. Its log cannot continue one to which this master has added.

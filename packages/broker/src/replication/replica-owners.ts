@@ -1,5 +1,6 @@
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { LogBreaks } from '../position/log-breaks.ts'
 import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import type { MessageRequestModes } from '../subscription/message-request-modes.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
@@ -23,6 +24,7 @@ export interface MetadataOwners {
 export interface ReplicaOwners extends MetadataOwners {
   store: MessageStore
   identity: StoreIdentity
+  logBreaks: LogBreaks
   replicaState: ReplicaState
   slaveOffsets: SlaveOffsets
 }

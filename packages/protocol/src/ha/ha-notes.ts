@@ -18,7 +18,11 @@ export interface HaStoreNote {
   readonly takesBack: boolean
   /** This side's retention has deleted the log below this offset. Absent if it has deleted nothing, or does not tell. */
   readonly expiredBelow?: number
+  /** The places at which this side's log continues after a loss: their offset and wall time, and 1 for a fork. */
+  readonly losses?: readonly HaLoss[]
 }
+
+export type HaLoss = readonly [position: number, atMs: number, isFork: number]
 
 /** The end of a log, from an offset on. */
 export interface HaLogPart {
@@ -63,7 +67,11 @@ export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
   if (!isId(storeId) || (replicaSetId !== null && !isId(replicaSetId))) return malformed('STORE')
   const main = typeof address === 'string' ? address : ''
   const note = { storeId, replicaSetId, address: main, takesBack: takesBack === true }
-  return { ...note, ...(isOffset(expiredBelow) && { expiredBelow }) }
+  return {
+    ...note,
+    ...(isOffset(expiredBelow) && { expiredBelow }),
+    ...(Array.isArray(losses) && { losses: losses.filter(isLoss) }),
+  }
 }
 
 export function decodeHaVerdict(payload: Buffer): Decoded<HaVerdict> {
@@ -88,6 +96,10 @@ export function membersOf(json: string): Record<string, unknown> {
   } catch {
     return {}
   }
+}
+
+function isLoss(value: unknown): value is HaLoss {
+  return Array.isArray(value) && value.length === 3 && value.every(isOffset)
 }
 
 function isOffset(value: unknown): value is number {

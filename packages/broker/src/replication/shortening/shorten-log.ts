@@ -5,7 +5,6 @@ import { isSystemGroup } from '@apogee/protocol'
 import { discardClosedLog, type MessageStore, truncateClosedLog } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followFileSize } from '../../persist/file-sizes.ts'
-import type { LogBreaks } from '../../position/log-breaks.ts'
 import { lowerLostOffsets } from '../../position/lost-offsets.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
@@ -27,7 +26,6 @@ export interface LogOwners extends ReplicaOwners {
 interface ShorteningDeps extends LogOwners {
   env: Env
   log: Logger
-  logBreaks: LogBreaks
   schedule: ScheduleMessageService
   timers: TimerMessageService
   /** Stops the broker, which saves its tables and closes its store. */

@@ -17,7 +17,7 @@ export function standbyReplication(
   conflicts: LogConflicts,
   deps: StandbyLogDeps,
 ): HaSlave {
-  const { identity, replicaState, restart, siteFile, store } = deps
+  const { identity, restart, siteFile, store } = deps
   const isReturning = (): boolean => siteFile.state.ownFrom >= 0
   const isOfReplicaSet = (): boolean =>
     !store.hasQueuedMessages || slave.masterStore?.replicaSetId === identity.replicaSetId
@@ -56,11 +56,7 @@ export function standbyReplication(
         },
       },
       onDiverged: ({ at }) => void truncateStandby(at, deps),
-      onVerified: (master) => {
-        if (master?.replicaSetId) identity.join(master.replicaSetId)
-        replicaState.compared('copied')
-        conflicts.agreed(deps.config.values.brokerId)
-      },
+      onVerified: conflicts.verified,
     },
   )
   return slave
