@@ -135,13 +135,6 @@ export class LogBreaks implements PersistedTable {
     )
   }
 
-  /** Whether the first pull of every reader has been stored since the log reached `position`. */
-  storesReadersSince(position: number): boolean {
-    return (
-      this.current !== null && this.all.some((one) => isStored(one) && one.position <= position)
-    )
-  }
-
   private get storedId(): number {
     return this.all.findLast(isStored)?.id ?? 0
   }

@@ -190,8 +190,8 @@ export class PositionGuard {
   }
 
   /**
-   * A consumer that commits nothing would look like this after every failover. So it is suspected only for a while, or if
-   * the broker knows that its group has not pulled the queue since the deletion.
+   * A consumer that commits nothing also looks like this at a broker that has not served it, such as a new leader. It is
+   * rewound there too, unless a replica has served it: redelivery does less harm than a skip.
    */
   private isOfDeletedTopic(position: Position): boolean {
     const { finished, group, offset, queueId, request, topic } = position
@@ -199,14 +199,9 @@ export class PositionGuard {
     const isPush = this.isPush(position)
     if (isPush && finished > 0 && !this.deps.consumers.get(group)?.isBroadcasting) return true
     const isConsumer = isPush || isLite(request) || request === 'oneway-commit'
-    return isConsumer && (this.recreated.isRecent(topic) || this.isFirstPullSinceDeletion(position))
-  }
-
-  private isFirstPullSinceDeletion({ group, queueId, request, topic }: Position): boolean {
-    const { deleted, logBreaks } = this.deps
-    if (typeof request !== 'object' || !logBreaks.storesReadersSince(deleted.endOf(topic) ?? -1))
-      return false
-    return logBreaks.readers.get(topic, group)?.get(queueId)?.passed === 0
+    const hasPulledSince =
+      (this.deps.logBreaks.readers.get(topic, group)?.get(queueId)?.passed ?? 0) > 0
+    return isConsumer && (this.recreated.isRecent(topic) || !hasPulledSince)
   }
 
   private checkBreaks(position: Position, mayAskLeader = true): number | Promise<number> {
