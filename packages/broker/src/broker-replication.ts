@@ -102,6 +102,7 @@ function joinRaftGroup(
     trust: base.trust,
     replicas: replicasOf(base),
     wasStoppedCleanly: !report.crashed,
+    committedAtStart: report.dispatchedThrough,
     tableDamage: tableDamageOf(base, report),
   }
   if (report.damaged.length > 0) tables.skipped(report.damaged[0]!.from)

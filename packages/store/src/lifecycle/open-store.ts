@@ -42,6 +42,7 @@ export function openStore(
       endMissing,
       isOlder: isOlder || (crashed && absent !== null),
       lacksQueueBounds: recovered.lacksQueueBounds,
+      dispatchedThrough: recovered.dispatchedThrough,
       from,
       end,
       records,

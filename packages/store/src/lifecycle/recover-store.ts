@@ -31,6 +31,8 @@ export interface RecoveryReport {
    * queue may start too late or end too early.
    */
   lacksQueueBounds: boolean
+  /** The checkpoint says that consumers could read the log up to this offset; 0 without one. */
+  dispatchedThrough: number
   /** Log offset at which recovery began to read, and the end of the log. */
   from: number
   end: number
@@ -50,6 +52,7 @@ export interface Recovered extends RecoveredLog {
   endMissing: boolean
   isOlder: boolean
   lacksQueueBounds: boolean
+  dispatchedThrough: number
   from: number
   flushed: number
   /** Whether recovery erased bytes behind the end of the log. */
@@ -178,6 +181,7 @@ export function recoverStore(
     crashed,
     isOlder: hasSaved || recovered.lastStoreTimestamp < plan.durableTime,
     lacksQueueBounds: lacksBounds && isDamaged,
+    dispatchedThrough: own?.dispatchedThrough ?? 0,
     from: plan.from,
     flushed: sync ? recovered.end : Math.min(plan.durableThrough, recovered.end),
     wasTruncated,

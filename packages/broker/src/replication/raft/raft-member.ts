@@ -47,6 +47,8 @@ export interface RaftMemberDeps {
   storeRole: StoreRole
   converted: ConvertedMember | undefined
   wasStoppedCleanly: boolean
+  /** See RecoveryReport.dispatchedThrough. */
+  committedAtStart: number
   tableDamage: TableDamage | undefined
   keepConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
   replicas: Pick<RemotingClient, 'invoke'>
@@ -103,7 +105,13 @@ export class RaftMember {
         this.tables.leaderChanged()
         this.changed()
       },
-      diverged: ({ at }) => deps.restart({ cause: 'uncommitted', at }),
+      // A group that has accepted a loss lacks committed records too.
+      diverged: ({ at }) =>
+        deps.restart({
+          cause:
+            at < Math.max(deps.committedAtStart, this.node.commit) ? 'diverged' : 'uncommitted',
+          at,
+        }),
       reseed: (isApart) => void this.reseedBehind(isApart),
       failed: deps.failed,
       beforeTransfer: () => this.flushBeforeTransfer(),
