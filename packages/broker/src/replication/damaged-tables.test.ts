@@ -12,6 +12,7 @@ import {
   metadataOf,
   openDamage,
   ROOT,
+  write,
 } from './testing/table-damage.ts'
 
 const TOPICS = `${ROOT}/config/topics.json`
@@ -101,6 +102,39 @@ for (const table of ['topics', 'subscriptionGroup', 'consumerOffset']) {
       await pair.stop()
     })
   }
+}
+
+for (const missed of ['a new group', 'the deletion', 'many commits'] as const) {
+  test(`a slave that has missed ${missed} takes no valid offset from a master with a damaged table`, async () => {
+    const step = missed === 'many commits' ? { consumerOffsetUpdateVersionStep: 1 } : {}
+    const pair = await new ReplicaPair(76, step).start()
+    const { cluster, master, slave } = pair
+    const recreate = async (): Promise<void> => {
+      await cluster.deleteTopic(master, 'orders')
+      await cluster.createTopic(master, 'orders')
+      await cluster.fill(master, 'orders', 5)
+    }
+    await cluster.fill(master, 'orders', 1)
+    await recreate()
+    await cluster.commit(master, 'g', 'orders', 1)
+    await cluster.pass(12_000)
+    await slave.stop()
+    if (missed === 'the deletion') await recreate()
+    const group = missed === 'a new group' ? 'new' : 'g'
+    master.services.groups.find(group)
+    await cluster.commit(master, group, 'orders', 4)
+    await cluster.pass(7000)
+    await cluster.commit(master, group, 'orders', 5)
+    await master.stop()
+    write(master, OFFSETS, Buffer.alloc(100))
+
+    await slave.start()
+    await master.start()
+    await cluster.pass(12_000)
+    for (const { services } of [master, slave])
+      equal(services.offsets.queryOffset(group, 'orders', 0), 4)
+    await pair.stop()
+  })
 }
 
 test("an operator's edit on a stopped master reaches its slave, and is reported", async () => {

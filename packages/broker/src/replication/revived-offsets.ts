@@ -1,4 +1,5 @@
 import type { Logger } from '@apogee/base'
+import { appliedFences, appliedFencesIn } from '../offset/applied-fences.ts'
 import type { TableRepairs } from '../persist/table-repairs.ts'
 import type { MetadataOwners } from './replica-owners.ts'
 
@@ -16,6 +17,8 @@ export function dropRevivedOffsets(
   ofReplica: ReadonlyMap<string, ReadonlyMap<number, number>>,
 ): void {
   if (!repairs.has('consumerOffset')) return
+  // A table that has every deletion of the replica's revives none of them. The replica may just have been down.
+  if (appliedFences(offsets) >= Math.max(0, appliedFencesIn(ofReplica))) return
   const revived = [...offsets.all()].flatMap(({ group, offsets: own, topic }) => {
     if (deleted.endOf(topic) === undefined && deletedGroups.offsetsDeletedMs(group) === 0) return []
     const theirs = ofReplica.get(`${topic}@${group}`)

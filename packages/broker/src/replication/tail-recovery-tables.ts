@@ -1,5 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { SubscriptionGroupConfig, TopicConfig } from '@apogee/protocol'
+import { appliedFences, appliedFencesIn } from '../offset/applied-fences.ts'
 import type { TableRepairs } from '../persist/table-repairs.ts'
 import { offsetEntries } from '../persist/tables.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
@@ -156,12 +157,16 @@ async function mergeOffsets(
   isStale: (topic: string) => boolean,
 ): Promise<void> {
   const { offsets, repairs } = owners
-  const { offsetTable } = (await slave.offsets(true))!.table
+  const { dataVersion, offsetTable } = (await slave.offsets(true))!.table
   const entries = offsetEntries(offsetTable)
   if (isReplaced) return offsets.replaceAll(entries, null)
-  dropRevivedOffsets(owners, offsetTable)
-  // An earlier version of the table may predate a reset to a lower offset.
-  const isDamaged = repairs.has('consumerOffset')
+  // The table of a slave that was down would undo the resets and deletions since then.
+  const lead = appliedFences(offsets) - appliedFencesIn(offsetTable)
+  if (lead > 0) return
+  const isLater = lead === 0 && dataVersion !== null && isNewer(offsets.dataVersion, dataVersion)
+  if (!isLater) dropRevivedOffsets(owners, offsetTable)
+  // An earlier version of the table may predate a commit of a lower offset.
+  const isDamaged = repairs.has('consumerOffset') && !isLater
   const higher = entries.flatMap(({ group, offsets: theirs, topic }) => {
     if (isStale(topic)) return []
     const own = new Map(isDamaged ? [] : offsets.entryOf(group, topic)[0]?.offsets)

@@ -8,6 +8,7 @@ import {
   type MessageStore,
   ROOM_FLOOR,
 } from '@apogee/store'
+import { appliedFences } from '../../offset/applied-fences.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { REVIVE_GROUP } from '../../pop/revive-log.ts'
 import type { LongPolling, QueueWatcher } from '../../pull/long-polling.ts'
@@ -179,7 +180,7 @@ export class FenceLog implements QueueWatcher {
   }
 
   private get progress(): number {
-    return this.deps.offsets.queryOffset(REVIVE_GROUP, TOPIC, 0)
+    return appliedFences(this.deps.offsets)
   }
 
   private commit(progress: number): void {

@@ -1,0 +1,14 @@
+// An offset table counts the fences whose changes it has: see FenceLog. Of two tables, the one with more is the later one.
+import { SystemTopic } from '@apogee/protocol'
+import { REVIVE_GROUP } from '../pop/revive-log.ts'
+import type { ConsumerOffsetManager } from './consumer-offset-manager.ts'
+
+/** Returns −1 if the table lacks the count. */
+export function appliedFences(offsets: Pick<ConsumerOffsetManager, 'queryOffset'>): number {
+  return offsets.queryOffset(REVIVE_GROUP, SystemTopic.GROUP_FENCE, 0)
+}
+
+/** Like `appliedFences`, for a table with the keys `topic@group`. */
+export function appliedFencesIn(table: ReadonlyMap<string, ReadonlyMap<number, number>>): number {
+  return table.get(`${SystemTopic.GROUP_FENCE}@${REVIVE_GROUP}`)?.get(0) ?? -1
+}
