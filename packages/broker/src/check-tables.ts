@@ -62,8 +62,7 @@ export class StoredTables {
     })
     this.job = { ...job, disk }
     this.checksums = checksums
-    const known = disk.list(`${root}/config`).filter((name) => isStoreFile(`config/${name}`))
-    this.remaining = new Set([...known, ...checksums.names].sort())
+    this.remaining = new Set([...disk.list(`${root}/config`), ...checksums.names].sort())
     if (checksums.wasDamaged) this.add(checksums.path, reasonOf('corrupt'), 'start')
     const last = this.lastRole()
     this.openRole = openRoleOf(last)
@@ -125,7 +124,10 @@ export class StoredTables {
         this.add(path, 'the file awaits its repair from a replica', 'replica')
       return value
     } catch (error) {
-      this.add(path, (error as Error).message, 'replica')
+      const remark = isStoreFile(`config/${name}.json`)
+        ? ''
+        : '; this version does not use the file'
+      this.add(path, (error as Error).message + remark, 'replica')
       return null
     }
   }

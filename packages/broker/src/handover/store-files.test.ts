@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { removeTree } from '@apogee/store'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
-import { damagedFiles, write } from '../replication/testing/table-damage.ts'
+import { storedTables, write } from '../replication/testing/table-damage.ts'
 import { isStoreFile } from './store-files.ts'
 import { storeProblems } from './store-problems.ts'
 
@@ -26,18 +26,23 @@ test('a master that has run without its log has no unknown file', async () => {
   )
 })
 
-test('a file that no broker reads is unknown to `config check`, and no damage to `store check`', async () => {
+test('both checks agree that a file is unknown', async () => {
   const pair = new ReplicaPair(1)
   const { master } = pair
   await pair.startMaster()
   await master.stop()
-  write(master, '/store/config/notes.json', Buffer.from('{'))
+  for (const name of ['notes', 'missingLog'])
+    write(master, `/store/config/${name}.json`, Buffer.from('{'))
   const problems = storeProblems(BrokerConfig.of(master.values), master.simHost.disk)
   deepEqual(
-    problems.map(({ code }) => code),
-    ['STORE_FILE_UNKNOWN'],
+    problems.map(({ message }) => message.includes('notes.json')),
+    [true],
   )
-  deepEqual(damagedFiles(master), [])
+  const unused = storedTables(master).damage.filter(({ problem }) => problem.includes('not use'))
+  deepEqual(
+    unused.map(({ file }) => file),
+    ['/store/config/notes.json'],
+  )
 })
 
 // This finds files that a broker writes only in rare situations.
