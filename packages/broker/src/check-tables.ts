@@ -65,7 +65,7 @@ export class StoredTables {
     this.remaining = new Set([...disk.list(`${root}/config`), ...checksums.names].sort())
     if (checksums.wasDamaged) this.add(checksums.path, reasonOf('corrupt'), 'start')
     const last = this.lastRole()
-    this.openRole = openRoleOf(last)
+    this.openRole = openRoleOf(last, disk.exists(`${root}/config/site.json`))
     this.role = repairRoleOf(last, last.isRaft)
     this.load('deletedTopics', (text) => deletedTopicTable(this.deleted).decode(text))
     if (dropLaterDeletions(this.deleted, checksums, this.job))

@@ -161,6 +161,7 @@ export {
   encodeHaNote,
   HA_WITH_NOTES,
   type HaLogPart,
+  type HaLoss,
   type HaStoreNote,
   type HaVerdict,
 } from './ha/ha-notes.ts'

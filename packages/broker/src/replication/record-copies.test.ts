@@ -11,6 +11,7 @@ import type { RaftMember } from './raft/raft-member.ts'
 import { isLeader, RaftBrokers } from './raft/testing/raft-brokers.ts'
 import { RecordCopies } from './record-copies.ts'
 import type { BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
+import { NO_SITE } from './standby/site-state.ts'
 import { ReplicaPair } from './testing/replica-pair.ts'
 
 /** From the magic number of a record to its body. */
@@ -122,7 +123,8 @@ test('a copy with the same damage does not end the search for a whole one', asyn
   const client = { invoke }
   const copies = new RecordCopies(BrokerConfig.of({}), {
     clock: new SimClock(),
-    replicaState: { copyHolders: [] },
+    replicaState: { holdersOf: () => [] },
+    siteFile: { state: NO_SITE },
     client,
     replicas: client,
     outer,

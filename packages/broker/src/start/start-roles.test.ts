@@ -12,8 +12,8 @@ import {
 const MASTER = configuredRoleOf({ brokerRole: 'SYNC_MASTER', enableDLegerCommitLog: false })
 const SLAVE = configuredRoleOf({ brokerRole: 'SLAVE', enableDLegerCommitLog: false })
 const MEMBER = configuredRoleOf({ brokerRole: 'SLAVE', enableDLegerCommitLog: true })
-const ALONE = { wasSlave: false, slaves: [], copyHolders: [] }
-const FOLLOWED = { ...ALONE, slaves: [1], copyHolders: [1] }
+const ALONE = { wasSlave: false, slaves: [], absent: new Map<number, number>() }
+const FOLLOWED = { ...ALONE, slaves: [1] }
 
 /** The role of the store, and those of the tables without and with the state of a Raft group. */
 const ROLES: [title: string, facts: RoleFacts, roles: string][] = [
@@ -26,13 +26,13 @@ const ROLES: [title: string, facts: RoleFacts, roles: string][] = [
   [
     'a promoted slave',
     { ...MASTER, replicaState: { ...ALONE, wasSlave: true } },
-    'unknown single single',
+    'remote single single',
   ],
   ['a master with a slave', { ...MASTER, replicaState: FOLLOWED }, 'replicated master master'],
   [
     'a master that has missed its slave',
-    { ...MASTER, replicaState: { ...ALONE, copyHolders: [1] } },
-    'replicated single single',
+    { ...MASTER, replicaState: { ...ALONE, absent: new Map([[1, 4096]]) } },
+    'remote single single',
   ],
   ['a slave', { ...SLAVE, replicaState: ALONE }, 'replicated slave slave'],
   ['a demoted master', { ...SLAVE, replicaState: FOLLOWED }, 'replicated slave slave'],
@@ -41,10 +41,15 @@ const ROLES: [title: string, facts: RoleFacts, roles: string][] = [
 
 for (const [title, facts, roles] of ROLES) {
   test(`the roles of ${title}`, () => {
-    const found = [openRoleOf(facts), repairRoleOf(facts, false), repairRoleOf(facts, true)]
+    const found = [openRoleOf(facts, false), repairRoleOf(facts, false), repairRoleOf(facts, true)]
     deepEqual(found, roles.split(' '))
   })
 }
+
+test('a standby can repair the log of a single master', () => {
+  equal(openRoleOf({ ...MASTER, replicaState: ALONE }, true), 'remote')
+  equal(openRoleOf({ ...MASTER, replicaState: FOLLOWED }, true), 'replicated')
+})
 
 const EMPTY = {
   isFounder: false,

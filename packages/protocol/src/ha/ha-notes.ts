@@ -60,6 +60,7 @@ export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
   const {
     address,
     expiredBelow,
+    losses,
     replicaSetId = null,
     storeId,
     takesBack,
