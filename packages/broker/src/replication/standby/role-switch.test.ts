@@ -6,7 +6,6 @@ import { LOG_END, noteOf, SiteScene, WALL_MS } from './testing/site-scene.ts'
 import { markIn, setMark } from './write-stop.ts'
 
 const STANDBY = { role: 'standby', isSeeded: true, epoch: 3 } as const
-const RESTART = { at: LOG_END, end: LOG_END, keeps: 'nothing' }
 const LATER = noteOf({ epoch: 9, previousEpoch: 3, forkAt: LOG_END })
 
 async function refusal(it: SiteScene, switching = it.roles.promote(false)): Promise<string> {
@@ -34,7 +33,7 @@ test('a planned promotion drains, makes everything durable, and only then saves 
   const { epoch, forkAt, ownFrom, previousEpoch, promotion, role } = it.state
   deepEqual([role, promotion, epoch, previousEpoch], ['primary', 'founder', WALL_MS, 3])
   deepEqual([forkAt, ownFrom, markIn(it.topics)], [400, -1, null])
-  deepEqual([it.restarts, it.roles.isSwitching], [[RESTART], true])
+  deepEqual([it.restarts, it.roles.isSwitching], [[null], true])
   deepEqual(it.warnings, [
     { event: 'site_promoted', acceptsLoss: false, logEnd: 400, lastMessageMs: 7 },
   ])
@@ -46,7 +45,7 @@ test('a promotion that accepts loss does not drain, and waits only briefly for s
   const switching = it.roles.promote(true)
   equal(await it.outcome(switching, 150), 'pending')
   equal(await it.outcome(switching, 150), null)
-  deepEqual([it.calls[0], it.restarts], ['stop table copy', [RESTART]])
+  deepEqual([it.calls[0], it.restarts], ['stop table copy', [null]])
 })
 
 test('only a seeded standby that is not configured as a slave can be promoted', async () => {
@@ -110,7 +109,7 @@ for (const [cause, error, arrange] of FAILURES) {
     it.clock.after(10, () => it.log.confirmed++)
     arrange(it)
     equal(await it.outcome(it.roles.promote(true), 5100), error)
-    deepEqual([it.state.role, it.restarts, it.roles.isSwitching], ['standby', [RESTART], true])
+    deepEqual([it.state.role, it.restarts, it.roles.isSwitching], ['standby', [null], true])
   })
 }
 
@@ -179,10 +178,7 @@ test('a primary that hears of a later switch is fenced at once, and restarts as 
   const learning = it.roles.learn(LATER, false)
   equal(it.writes.isStopped, true)
   await it.outcome(learning)
-  deepEqual(
-    [it.state.role, it.calls, it.restarts],
-    ['standby', ['suspend', 'save site'], [RESTART]],
-  )
+  deepEqual([it.state.role, it.calls, it.restarts], ['standby', ['suspend', 'save site'], [null]])
   deepEqual(it.warnings, [{ event: 'site_fenced', by: 'peer:10911', switchedAtMs: 9 }])
   await it.outcome(it.roles.learn(noteOf({ epoch: 10 }), false))
   equal(it.state.epoch, 9)
@@ -191,7 +187,7 @@ test('a primary that hears of a later switch is fenced at once, and restarts as 
 test('a primary restarts once if two notes tell it of the switch', async () => {
   const it = new SiteScene({ epoch: 3 })
   await it.outcome(Promise.all([it.roles.learn(LATER, false), it.roles.learn(LATER, false)]))
-  deepEqual([it.state.ownFrom, it.restarts], [LOG_END, [RESTART]])
+  deepEqual([it.state.ownFrom, it.restarts], [LOG_END, [null]])
 })
 
 test('a primary that cannot save its demotion stays fenced, and tries again', async () => {
@@ -201,7 +197,7 @@ test('a primary that cannot save its demotion stays fenced, and tries again', as
   deepEqual([it.writes.isStopped, it.restarts], [true, []])
   it.saveError = null
   await it.outcome(it.roles.learn(LATER, false))
-  deepEqual(it.restarts, [RESTART])
+  deepEqual(it.restarts, [null])
 })
 
 test('a demoted group of one remembers the members that it has gained', async () => {
@@ -226,7 +222,7 @@ test("another cluster's switch demotes only a store without messages", async () 
 test('a member resumes without a restart when its own site has overruled the switch', async () => {
   const it = new SiteScene({ epoch: 3 })
   setMark(it.topics, { epoch: 5, storeId: 'peer' })
-  await it.outcome(it.roles.learn(noteOf({ epoch: 3 }), true))
+  equal(await it.outcome(it.roles.learn(noteOf({ epoch: 3 }), true)), undefined)
   deepEqual(it.calls, ['suspend'])
   await it.outcome(it.roles.learn(noteOf({ epoch: 9, forkAt: LOG_END }), true))
   deepEqual([it.state.epoch, it.writes.isStopped, it.restarts], [9, false, []])
@@ -236,7 +232,7 @@ test('a standby joins the promoted broker of its site', async () => {
   const it = new SiteScene(STANDBY)
   await it.outcome(it.roles.learn(LATER, true))
   deepEqual(it.calls, ['stop table copy', 'stop log copy', 'save site'])
-  deepEqual([it.state.role, it.state.promotion, it.restarts], ['primary', 'replica', [RESTART]])
+  deepEqual([it.state.role, it.state.promotion, it.restarts], ['primary', 'replica', [null]])
 })
 
 test('a standby first truncates what the promoted broker lacks', async () => {
@@ -247,10 +243,7 @@ test('a standby first truncates what the promoted broker lacks', async () => {
     const it = new SiteScene(STANDBY)
     it.standby.commonEnd = commonEnd
     await it.outcome(it.roles.learn({ ...LATER, forkAt }, true))
-    deepEqual(
-      [it.state.role, it.restarts],
-      ['standby', [{ at: 400, end: LOG_END, keeps: 'for-good' }]],
-    )
+    deepEqual([it.state.role, it.restarts], ['standby', [{ cause: 'diverged', at: 400 }]])
     match(await refusal(it), /changing its role/)
   }
 })

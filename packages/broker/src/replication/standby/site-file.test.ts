@@ -197,10 +197,19 @@ test('either copy of the file has the latest role', async () => {
   for (const lost of [PATH, `${PATH}.bak`]) {
     const store = await Store.saved({ epoch: 1 })
     await store.save(() => ({ role: 'standby' }))
+    const files = store.disk.contents()
+    deepEqual(files.get(`${PATH}.bak`), files.get(PATH))
     store.disk.remove(lost)
     store.start()
     equal(store.file.isStandby, true)
   }
+})
+
+test('a flipped bit does not change the epoch', async () => {
+  const store = await Store.saved({ epoch: 1 })
+  store.disk.corrupt(PATH, Buffer.from(store.disk.contents().get(PATH)!).indexOf('1'), 2)
+  store.start()
+  equal(store.file.state.epoch, 1)
 })
 
 test('a file that lacks a field is refused', async () => {

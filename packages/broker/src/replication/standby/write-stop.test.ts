@@ -136,6 +136,7 @@ test('only the standby of the switch resumes the writes, by a later response', a
 
 test('a member that gets the mark from its leader ignores responses to earlier requests', async () => {
   const it = new SiteScene()
+  setMark(it.topics, { ...MARK, epoch: 4 })
   await it.runFor(100)
   const askedMs = it.clock.monotonicMs() - 1
   setMark(it.topics, MARK)

@@ -5,8 +5,8 @@ import { drainPromises, SimClock } from '@apogee/env/sim'
 import { BrokerConfig } from '../../../config/broker-config.ts'
 import type { BrokerConfigValues } from '../../../config/config-table.ts'
 import type { TopicConfigManager } from '../../../topic/topic-config-manager.ts'
-import { RoleSwitch, type RoleSwitchDeps } from '../role-switch.ts'
-import type { SiteProblem } from '../site-deps.ts'
+import { RoleSwitch } from '../role-switch.ts'
+import type { SiteDeps, SiteProblem } from '../site-deps.ts'
 import type { SiteNote } from '../site-note.ts'
 import { NO_SITE, type SiteFile, type SiteState } from '../site-state.ts'
 import { WriteStop } from '../write-stop.ts'
@@ -76,7 +76,8 @@ export class SiteScene {
   /** The calls that have an effect, in their order. */
   readonly calls: string[] = []
   readonly warnings: object[] = []
-  readonly restarts: object[] = []
+  /** The shortening of each restart, or null. */
+  readonly restarts: (object | null)[] = []
   readonly topics: TopicConfigManager
   readonly siteFile: { state: SiteState; isStandby: boolean; configured: SiteFile['configured'] }
   readonly log = { appended: LOG_END as number, confirmed: LOG_END as number, isSealed: false }
@@ -164,7 +165,7 @@ export class SiteScene {
     return () => void this.calls.push(call)
   }
 
-  private fakeDeps(values: Partial<BrokerConfigValues>): RoleSwitchDeps {
+  private fakeDeps(values: Partial<BrokerConfigValues>): SiteDeps {
     const { calls, clock, log, role, siteFile, topics } = this
     const saveTables = (): Promise<Error | null> => {
       calls.push('save tables')
@@ -186,18 +187,13 @@ export class SiteScene {
       store: Object.assign(this.store, { commitLog: log, replication, whenDurable }),
       ha: Object.assign(this.ha, { slave: { stop: this.records('stop log copy') } }),
       slave: { stop: this.records('stop table copy') },
-      deleted: new Map(),
-      deletedGroups: new Map(),
-      offsets: { all: () => [] },
-      schedule: { load: () => {}, onChange: () => {} },
-      timers: { progress: { load: () => {} }, onChange: () => {} },
       files: { topics: { saveSoon: saveTables } },
       flush: async () => [await saveTables()].filter((error) => error !== null),
       masterServices: {
         finishWork: () => !this.isBusy,
         suspend: (isSuspended: boolean) => calls.push(isSuspended ? 'suspend' : 'resume'),
       },
-      restart: (truncation: object) => this.restarts.push(truncation),
-    } as unknown as RoleSwitchDeps
+      restart: (shortening?: object) => this.restarts.push(shortening ?? null),
+    } as unknown as SiteDeps
   }
 }
