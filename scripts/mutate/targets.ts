@@ -7,6 +7,7 @@ export interface Target {
 
 const STORE = 'packages/store/src'
 const START = 'packages/broker/src/start'
+const SHORTENING = 'packages/broker/src/replication/shortening'
 const STANDBY = 'packages/broker/src/replication/standby'
 
 export const TARGETS: Readonly<Record<string, Target>> = {
@@ -34,6 +35,18 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       `${START}/plan-start.test.ts`,
       `${START}/start-roles.test.ts`,
       `${STORE}/recovery/plan-open.test.ts`,
+    ],
+  },
+  shortening: {
+    sources: [
+      `${SHORTENING}/plan-shortening.ts`,
+      `${SHORTENING}/shorten-log.ts`,
+      `${STORE}/shorten-log.ts`,
+    ],
+    tests: [
+      `${SHORTENING}/plans.test.ts`,
+      `${SHORTENING}/duties.test.ts`,
+      `${STORE}/log-cuts.test.ts`,
     ],
   },
   standby: {

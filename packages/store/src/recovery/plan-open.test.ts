@@ -2,6 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApogeeCheckpointValues } from '../checkpoint/apogee-checkpoint.ts'
 import {
+  damagedFiles,
   forgetsCheckpoint,
   type OpenPlan,
   type OpenRole,
@@ -308,4 +309,25 @@ test('each refusal names the files', () => {
     const { message } = planOpen({ ...INTACT, ...facts }, 'alone').refusal!
     for (const part of parts) equal(message.includes(part), true, message)
   }
+})
+
+test('after a crash, only missing last files of a store with a checkpoint are a missing end', () => {
+  const facts = { ...INTACT, ...CRASHED, hasQueuesBeyondLog: true }
+  equal(textOf(planOpen({ ...facts, own: null, files: [] }, 'alone')), '')
+  equal(textOf(planOpen({ ...facts, files: full(0, 200, 300) }, 'alone')), GAP)
+  equal(textOf(planOpen({ ...facts, files: withLast(20) }, 'alone')) === MISSING, false)
+})
+
+test('no file counts as damaged if one does not fit the file size', () => {
+  deepEqual(damagedFiles({ ...INTACT, files: full(0, 250) }), [])
+  deepEqual(damagedFiles({ ...INTACT, files: [...full(0), { start: 200, size: 101 }] }), [])
+})
+
+test('missing files are found at any offset, up to the synced end and a limit', () => {
+  const startsFor = (first: number, flushedThrough: number): number[] => {
+    const own = { ...OWN, flushedThrough, files: { start: first, size: 100 } }
+    return damagedFiles({ ...INTACT, own, files: full(first) }).map(({ start }) => start)
+  }
+  deepEqual(startsFor(1e9, 1e9 + 200), [1e9 + 100])
+  deepEqual(startsFor(0, 1e9), [])
 })
