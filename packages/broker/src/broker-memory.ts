@@ -86,6 +86,12 @@ export function memoryServices(
   consumers.onReplaced = ({ data, filter }) => longPolling.filterReplaced(data.topic, filter)
   const topics = new TopicConfigManager(config, common)
   const offsets = new ConsumerOffsetManager(config, common)
+  const logBreaks = new LogBreaks()
+  // Also for the deletions that a start repeats, before any request is served.
+  offsets.deletionListeners.push((topic, group) => {
+    if (topic !== null && logBreaks.readers.topics.has(topic)) logBreaks.onChange()
+    if (group === null || !consumers.get(group)) logBreaks.readers.delete(topic, group)
+  })
   const deletedGroups = new DeletedGroups(
     () => config.values.groupsMax,
     () => clock.wallMs(),
@@ -121,7 +127,7 @@ export function memoryServices(
     offsets,
     slaveOffsets: new SlaveOffsets(),
     lastBackup: new LastBackup(),
-    logBreaks: new LogBreaks(),
+    logBreaks,
     lockOwners: new LockOwners(),
     offsetResets: new OffsetResets(),
     replicaState: new ReplicaState(),

@@ -110,8 +110,6 @@ export class PositionGuard {
     this.recreated = new RecreatedTopics(deps.deleted, deps.clock)
     deps.offsets.deletionListeners.push((topic, group) => {
       if (topic !== null && group === null) this.recreated.topicDeleted(topic)
-      if (topic !== null && deps.logBreaks.readers.topics.has(topic)) deps.logBreaks.onChange()
-      if (group === null || !deps.consumers.get(group)) deps.logBreaks.readers.delete(topic, group)
     })
   }
 
