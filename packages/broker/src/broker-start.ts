@@ -41,6 +41,9 @@ export async function runStart(
     tailRecovery: replicaState.tailRecovery,
     isStandby: siteFile.isStandby,
     hasOwnTail: siteFile.state.ownFrom >= 0,
+    endsAtFork: base.logBreaks.all.some(
+      ({ isFork, position }) => isFork && position === store.maxPhysicalOffset,
+    ),
   }
   const plan = planStart(facts)
   const steps = new StartSteps(base, { ...deps, crashed: report.crashed, facts, plan })

@@ -8,6 +8,7 @@ const MASTER: StartFacts = {
   isFounder: false,
   isStandby: false,
   hasOwnTail: false,
+  endsAtFork: false,
   logEnd: 500,
   hasUserTables: true,
   wasSlave: false,
@@ -62,6 +63,7 @@ const CASES: [title: string, facts: Partial<StartFacts>, steps: string][] = [
     ofSlave(),
   ],
   ['a slave of a site that was a standby', { ...SLAVE, hasOwnTail: true }, ofSlave()],
+  ['a slave that has given up its side', { ...SLAVE, endsAtFork: true }, ofSlave('lowerOffsets')],
   ['a standby', { ...SLAVE, isStandby: true }, ofSlave('dropReplicaOffsets')],
   [
     'a former primary',

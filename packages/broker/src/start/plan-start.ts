@@ -13,6 +13,8 @@ export interface StartFacts
   readonly isStandby: boolean
   /** A former primary whose log may have messages that the other site never had. */
   readonly hasOwnTail: boolean
+  /** The log was shortened to a fork, and has not grown since. */
+  readonly endsAtFork: boolean
 }
 
 export interface StartPlan {
@@ -82,7 +84,8 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     giveUpRaftTables: !isRaft,
     // Offsets that this broker accepted as a replica may count messages that the other site never had.
     dropReplicaOffsets: isFounder || isStandby,
-    lowerOffsets: isFounder || (isStandby && facts.hasOwnTail),
+    lowerOffsets:
+      isFounder || (isStandby && facts.hasOwnTail) || (isSlave && !isRaft && facts.endsAtFork),
     // Before recoverTail, which compares the version of the topics with a slave's, and registers it.
     takeOverTopics: isFounder || (isMaster && wasSlave),
     markLoss: isFounder || mayHaveLoss,

@@ -5,7 +5,6 @@ import { isSystemGroup } from '@apogee/protocol'
 import { discardClosedLog, type MessageStore, truncateClosedLog } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followFileSize } from '../../persist/file-sizes.ts'
-import { lowerLostOffsets } from '../../position/lost-offsets.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import type { MetadataOwners, ReplicaOwners } from '../replica-owners.ts'
@@ -92,13 +91,10 @@ export function discardTables({ groups, offsets, topics }: MetadataOwners): void
 function fitTables(plan: ShorteningPlan, { end, role }: LogFacts, deps: ShorteningDeps): void {
   const { deleted, deletedGroups, env, logBreaks, offsets, schedule, slaveOffsets, timers } = deps
   if (plan.forkAt !== null) {
+    // The next start lowers the offsets to the fork, where the queues then end.
     logBreaks.addFork(plan.forkAt, env.clock.wallMs())
     // These offsets count messages of this side, and must not reach the master.
     slaveOffsets.clear()
-    const committed = [...offsets.all()].flatMap(({ group, offsets: queues, topic }) =>
-      queues.entries().map(([queueId, offset]) => ({ group, topic, queueId, offset })),
-    )
-    if (!plan.dropsTables) lowerLostOffsets(deps, committed, plan.forkAt)
   }
   if (plan.forkAt !== null || plan.dropsProgress) deletedGroups.clear()
   if (plan.end === null && role !== 'member') deleted.fit(end, end)
