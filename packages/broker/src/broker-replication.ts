@@ -41,7 +41,8 @@ export function replicationServices(
 ): ReplicationServices {
   const { config, store } = base
   const { env, log, restart } = deps
-  const agreesAfterRepair = (at: number): Promise<boolean> => copies.agreesAfterRepair(store, at)
+  const agreesAfterRepair = (at: number): Promise<boolean | null> =>
+    copies.agreesAfterRepair(store, at)
   const probePath = `${config.values.storePathRootDir}/apogee.probe`
   const diskWatch = new DiskWatch(probePath, deps, store.replication)
   const ha =

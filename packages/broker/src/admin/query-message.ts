@@ -146,15 +146,14 @@ async function copyRange(
   if (from < 0 || to <= from) {
     return refuse(ResponseCode.SYSTEM_ERROR, `copyEnd ${to} must be above the offset ${from}`)
   }
+  // A former primary has other records than its replicas from `ownFrom` on.
   const { ownFrom } = siteFile.state
-  if (ownFrom >= 0 && to > ownFrom)
-    return refuse(
-      ResponseCode.SERVICE_NOT_AVAILABLE,
-      `this former primary may have other records from offset ${ownFrom} on`,
-    )
+  const end = ownFrom < 0 ? to : Math.min(to, ownFrom)
   try {
-    const piece = await store.readPiece(from, to)
-    const fields = encodeHeader(CopyRangeResponseHeader, { copyFrom: piece.from })
+    const piece = await store.readPiece(from, end)
+    const fields = encodeHeader(CopyRangeResponseHeader, {
+      copyFrom: piece.from < end ? piece.from : to,
+    })
     return { code: ResponseCode.SUCCESS, fields, body: Buffer.from(piece.bytes) }
   } catch (error) {
     const remark = `the commit log cannot be read now: ${(error as Error).message}`

@@ -31,7 +31,7 @@ export interface LogConflictsDeps extends LogOwners {
   /** See StartDeps. */
   restart: (shortening?: Shortening) => void
   /** See RecordCopies.agreesAfterRepair. */
-  agreesAfterRepair: (offset: number) => Promise<boolean>
+  agreesAfterRepair: (offset: number) => Promise<boolean | null>
   /** Whether this broker is a master that copies from a slave whose log continues its own. */
   recoversTail: boolean
 }
@@ -133,9 +133,11 @@ export class LogConflicts {
     describe: async (kind, from) => {
       const { agreesAfterRepair, store } = this.deps
       if (kind === 'ahead') return uncountedPart(from, store.maxPhysicalOffset)
-      const isNew = from !== this.checkedAt
+      const agrees = from === this.checkedAt ? false : await agreesAfterRepair(from)
+      // A standby would truncate its log, which may have the only intact copy.
+      if (agrees === null && this.deps.siteFile.isStandby) return null
       this.checkedAt = from
-      if (isNew && (await agreesAfterRepair(from))) return null
+      if (agrees) return null
       const known = this.found.get(this.config.values.brokerId)?.divergence.slave ?? null
       return await countPart(store.replication, from, known)
     },

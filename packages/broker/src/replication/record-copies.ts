@@ -182,32 +182,34 @@ export class RecordCopies {
     return slaves.filter((address) => this.slaveIds.get(address) !== this.config.values.brokerId)
   }
 
-  private async askMaster(header: ViewHeader): Promise<Uint8Array | null> {
+  /** Resolves to null if the master does not answer. */
+  private async askMaster(header: ViewHeader): Promise<{ record: Uint8Array | null } | null> {
     const [master = ''] = await this.holders()
     const answer = await this.ask(master, header, TIMEOUT_MS)
-    return answer?.code === ResponseCode.SUCCESS ? answer.body : null
+    return answer && { record: answer.code === ResponseCode.SUCCESS ? answer.body : null }
   }
 
   /**
    * Whether the logs of this slave and its master agree again at `offset`, where a difference was found. The reason may be
    * that a disk changed the record on one side. So both brokers read it from disk, and a broker that finds its record
-   * damaged replaces it with the copy of the other.
+   * damaged replaces it with the copy of the other. Resolves to null if the master does not answer, as during such a repair.
    */
   async agreesAfterRepair(
     store: Pick<MessageStore, 'readRecordAnew'>,
     offset: number,
-  ): Promise<boolean> {
+  ): Promise<boolean | null> {
     const read = (size: number): Promise<Buffer | null> =>
       store.readRecordAnew(offset, size).catch(() => null)
     // When the head of the record is damaged here, only the other copy tells its size.
     const readBySize = async (): Promise<Buffer | null> => {
-      const copy = await this.askMaster({ offset, isForCopy: true })
+      const copy = (await this.askMaster({ offset, isForCopy: true }))?.record ?? null
       return copy && (await read(copy.length))
     }
     const ours = (await read(0)) ?? (await readBySize())
+    if (ours === null) return false
     // `differentSize` makes the master read its disk, as the comparison did. Its memory may still have a good copy.
-    const theirs = ours && (await this.askMaster({ offset, differentSize: ours.length }))
-    return ours !== null && theirs !== null && Buffer.compare(ours, theirs) === 0
+    const theirs = await this.askMaster({ offset, differentSize: ours.length })
+    return theirs && theirs.record !== null && Buffer.compare(ours, theirs.record) === 0
   }
 
   /** Resolves to the addresses of the brokers that have the same log. */
