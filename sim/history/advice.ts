@@ -167,8 +167,13 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   ],
   [
     /run `apogee standby resend`/,
-    async ({ scene }, { site }) => {
+    async ({ oracle, producer, scene }, { site }) => {
       for await (const { problems, records } of scene.admin(site).standby.resend()) {
+        for (const { message } of problems) {
+          const [, name, topic] = /^(\S+) stopped .* has no topic (\S+)/.exec(message) ?? []
+          if (topic !== undefined) await producer.createTopic(scene.masterOf(name!)!, topic)
+          if (message.includes('damaged bytes')) oracle.reported()
+        }
         const outcomes = records.map(({ message, status }) => `${message.msgId} ${status}`)
         scene.trace.add(
           'resend',

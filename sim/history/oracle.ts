@@ -82,14 +82,14 @@ export class Oracle {
       ({ deletion, name }) => deletion === 'certain' && served.has(name),
     )
     this.demandNone({ rule: 'truth', text: 'a deleted message is served' }, revived)
+    for (const name of served) this.destroyed.delete(name)
     if (this.awaitsReport)
       this.violate({ rule: 'truth', text: 'a loss is not reported' }, [...this.destroyed].join())
     for (const replica of brokers) {
-      const own = this.inLog(replica)
-      const lacking = protectedMessages.filter(
-        ({ brokerName, name }) =>
-          brokerName === replica.brokerName && served.has(name) && !own.has(name),
+      const [own, masters] = [replica, this.scene.masterOf(replica.brokerName)!].map((one) =>
+        this.inLog(one),
       )
+      const lacking = protectedMessages.filter(({ name }) => masters!.has(name) && !own!.has(name))
       this.demandNone(
         { rule: 'truth', text: 'a replica without findings lacks messages' },
         lacking,
