@@ -7,6 +7,7 @@ import type { BrokerConfig } from './config/broker-config.ts'
 import { isStoreFile } from './handover/store-files.ts'
 import { offsetSaveDelayMs } from './offset/save-delay.ts'
 import { damagePolicy, type RepairRole } from './persist/damage-policy.ts'
+import { isHandWritten } from './persist/hand-written-offsets.ts'
 import type { LastBackup } from './persist/last-backup.ts'
 import { isLeftBehind } from './persist/left-behind.ts'
 import { type Ready, TableFile } from './persist/table-file.ts'
@@ -64,6 +65,8 @@ interface Table<Owner> {
   readonly format: (owner: Owner) => PersistedTable
   /** Whether the table is discarded when a restore has left it behind, because it would skip restored messages. */
   readonly isProgress?: true
+  /** Called after the load, before the first save. */
+  readonly loaded?: (owner: Owner, file: ConfigFile, disk: Disk) => void
   /** Makes the owner call `changed` after each change. */
   readonly watch: (owner: Owner, changed: () => void, file: ConfigFile) => void
   /** How long a change may stay unsaved. By default, each change is saved at once. */
@@ -107,6 +110,9 @@ const TABLES: { readonly [Name in keyof AllOwners]: Table<AllOwners[Name]> } = {
   slaveOffsets: { format: slaveOffsetTable, isProgress: true, ...OFFSETS },
   offsets: {
     format: offsetTable,
+    loaded: (offsets, file, disk) => {
+      offsets.isHandWritten = isHandWritten(offsets, file, disk)
+    },
     watch: byProperty,
     delayMs: ({ values }, { size }) => offsetSaveDelayMs(values, size),
     after: 'durable',
@@ -144,7 +150,7 @@ export function loadTable<Name extends keyof AllOwners>(
   owner: AllOwners[Name],
   { clock, committed, config, disk, log, repairRole, repairs, store }: TableDeps,
 ): TableFile {
-  const { after, delayMs, format, isProgress, watch } = TABLES[name]
+  const { after, delayMs, format, isProgress, loaded, watch } = TABLES[name]
   const table = format(owner)
   assert(isStoreFile(`config/${table.name}.json`), 'the table is not in STORE_FILES', table.name)
   const onError = (error: Error): void => {
@@ -162,6 +168,7 @@ export function loadTable<Name extends keyof AllOwners>(
     isProgress && isLeftBehind(file.path, store.configChecksums, { ...store.options, disk })
   if (isDiscarded) file.load(String)
   else tableFile.load()
+  loaded?.(owner, file, disk)
   watch(owner, tableFile.changed, file)
   repairs.add({ file, table: tableFile })
   if (isDiscarded) repairs.replace(table.name)

@@ -38,7 +38,7 @@ export { CONFIG_CHECKSUMS, ConfigChecksums } from './config-file/config-checksum
 export { ConfigFile, type ConfigText } from './config-file/config-file.ts'
 export { reasonOf } from './config-file/damage-log.ts'
 export { type DamagePolicy, isMismatch, isWellFormed } from './config-file/file-state.ts'
-export { readWhole } from './config-file/read-config.ts'
+export { readIfPossible, readWhole } from './config-file/read-config.ts'
 export { ConsumeQueue, type QueueWaiter } from './consume-queue/consume-queue.ts'
 export { hasQueue } from './consume-queue/layout.ts'
 export { QueueUnits } from './consume-queue/queue-units.ts'

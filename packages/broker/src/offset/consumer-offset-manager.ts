@@ -67,6 +67,8 @@ export class ConsumerOffsetManager {
   onRemove: ((group: string, topic: string, removed: QueueOffsets) => void) | null = null
   /** Called before the offsets of a group on a topic change. Set while unread messages are counted. */
   beforeCommit: ((offsets: QueueOffsets) => void) | null = null
+  /** Whether the loaded table is an operator's, which earlier resets and deletions must not change. */
+  isHandWritten = false
   /** Whether a commit below the known offset has no effect. Set on the followers of a Raft group. */
   isForwardOnly = false
   /**

@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { DeleteSubscriptionGroupRequestHeader, RequestCode } from '@apogee/protocol'
 import { Stores } from '../replication/raft/testing/stores.ts'
 import type { BrokerNode, ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
@@ -184,6 +185,62 @@ for (const [how, putBack] of Object.entries(EARLIER_OFFSETS)) {
     await stop(site)
     await site.start()
     deepEqual(offsets(), [3, -1, 4])
+  })
+}
+
+const WITHOUT_COUNT = /,?\s*"rmq_sys_group_fence@\w+":\s*\{[^}]*\},?/
+const HAND_WRITTEN = Buffer.from('{"offsetTable":{"orders@g":{"0":4}}}')
+const EDITS: Readonly<Record<string, [change: (node: BrokerNode) => void, offset: number]>> = {
+  'that is written by hand applies': [(node) => write(node, OFFSETS, HAND_WRITTEN), 4],
+  'that is written by hand, without checksums, applies': [
+    (node) => {
+      write(node, OFFSETS, HAND_WRITTEN)
+      node.simHost.disk.remove(`${ROOT}/apogee.tables`)
+    },
+    4,
+  ],
+  'that is edited applies': [
+    (node) => {
+      edit(node, OFFSETS, WITHOUT_COUNT, '')
+      edit(node, OFFSETS, /\b0: ?2\b/, '0:4')
+    },
+    4,
+  ],
+  'that has an earlier data version is discarded': [
+    (node) => {
+      edit(node, OFFSETS, WITHOUT_COUNT, '')
+      edit(node, OFFSETS, /"counter": ?\d+/, '"counter":0')
+    },
+    -1,
+  ],
+}
+
+for (const [title, [change, offset]] of Object.entries(EDITS)) {
+  test(`after deletions, an offset table without the count of fences ${title}`, async () => {
+    const site = await siteOf('single')
+    const { cluster } = site
+    site.nodes[0]!.values.consumerOffsetUpdateVersionStep = 1
+    const master = await site.start()
+    await cluster.createTopic(master, 'orders')
+    await cluster.fill(master, 'orders', 1)
+    master.services.groups.find('g')
+    const code = RequestCode.DELETE_SUBSCRIPTIONGROUP
+    const header = { groupName: 'g', cleanOffset: true }
+    await cluster.call(master.address, code, DeleteSubscriptionGroupRequestHeader, header)
+    await cluster.deleteTopic(master, 'orders')
+    await cluster.createTopic(master, 'orders')
+    await cluster.fill(master, 'orders', 5)
+    master.services.groups.find('g')
+    await cluster.commit(master, 'g', 'orders', 2)
+    await stop(site)
+    await cluster.pass(1)
+    change(master)
+    for (let starts = 0; starts < 2; starts++) {
+      await site.start()
+      equal(master.services.offsets.queryOffset('g', 'orders', 0), offset)
+      await cluster.pass(200)
+      master.kill()
+    }
   })
 }
 

@@ -1,6 +1,7 @@
 import type { RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
+import type { TableFile } from '../../persist/table-file.ts'
 import type { PopService } from '../../pop/pop-service.ts'
 import type { MasterService } from '../../replication/master-services.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
@@ -16,6 +17,7 @@ export interface GroupChangesDeps extends TopicRecoveryDeps {
   config: BrokerConfig
   fenceLog: FenceLog
   fences: Fences
+  files: { readonly offsets: Pick<TableFile, 'saveSoon'> }
   groups: SubscriptionGroupManager
   deletedGroups: DeletedGroups
   offsets: ConsumerOffsetManager
@@ -40,14 +42,14 @@ export class GroupChanges implements MasterService {
    * `start`.
    */
   async repeatTopicDeletions(): Promise<void> {
-    const { deleted, fenceLog, log } = this.deps
+    const { deleted, fenceLog, log, offsets } = this.deps
     let isChanged = false
     for (const { fence, position } of fenceLog.unapplied) {
       if (fence.kind !== 'delete-topics') continue
       const topics: string[] = []
       for (const topic of fence.topics) {
         if (deleted.voidsBelow(topic) < position) topics.push(topic)
-        else this.discardOffsets(topic)
+        else if (!offsets.isHandWritten) this.discardOffsets(topic)
       }
       if (topics.length === 0) continue
       log.info(
@@ -64,16 +66,24 @@ export class GroupChanges implements MasterService {
 
   /** Must run before POP loads its check points, and after the fences were read. */
   start(): void {
-    const { config, deleted, fenceLog, log, offsets } = this.deps
+    const { config, deleted, deletedGroups, fenceLog, log, offsets } = this.deps
+    // A Raft member has followed its group's table since it loaded the file.
+    const isHandWritten = offsets.isHandWritten && !config.values.enableDLegerCommitLog
+    offsets.isHandWritten = false
     for (const { fence, position } of fenceLog.takeUnapplied()) {
       if (fence.kind === 'picked-up' || fence.kind === 'delete-topics') continue
       if (fence.kind === 'reset' && (deleted.endOf(fence.topic) ?? -1) > position) continue
+      const isInOtherTables =
+        fence.kind === 'reset' || deletedGroups.includes(fence.group, fence.deletion)
+      if (isHandWritten && isInOtherTables) continue
       log.info(
         { event: 'group_change_repeated', kind: fence.kind, group: fence.group, position },
         'A change of a consumer group was in the commit log but not in the saved tables, and is applied again',
       )
       this.apply(fence, position)
     }
+    // The next start finds the table unchanged, and needs its count of fences.
+    if (isHandWritten) void this.deps.files.offsets.saveSoon()
     // A Raft group replicates the resets that wait for their consumers with its offsets: see RaftOffsets.
     if (config.values.enableDLegerCommitLog) return
     this.restoreResets()
