@@ -146,6 +146,42 @@ test('saves by a broker without checksums cause no alarm', () => {
   }
 })
 
+/** Each save of Apache's broker rotates the backup, even if the content is the same. */
+function runApache(world: World, values: readonly number[]): void {
+  write(world, '/store/lock', 'lock by Apogee\n')
+  for (const a of values) {
+    write(world, `${PATH}.bak`, textOf(world, PATH))
+    write(world, PATH, `{"a":${a}}`)
+  }
+}
+
+test("saves by Apache's broker cause no alarm if they repeat earlier contents", () => {
+  for (const policy of [SINGLE, MASTER, REPLICA]) {
+    for (const values of [
+      [11, 11],
+      [100, 100],
+      [100, 11],
+      [11, 70],
+      [100, 70],
+    ]) {
+      const world = stored()
+      runApache(world, values)
+      equal(resultOf(world), 'unchecked')
+      const run = new Run(world, policy)
+      deepEqual([run.value, run.events, resultOf(world)], [values.at(-1), [], 'intact'])
+    }
+  }
+})
+
+test("a run of Apache's broker hides no damage of a file that it has not saved", () => {
+  for (const text of ['{"a":11}', '{"a":70}', '{"a"']) {
+    const world = stored()
+    runApache(world, [])
+    write(world, PATH, text)
+    equal(resultOf(world), 'damaged')
+  }
+})
+
 const LOSSES: Record<string, [(world: World) => void, number | undefined]> = {
   deleted: [({ disk }) => disk.remove(PATH), 11],
   emptied: [(world) => write(world, PATH, ''), 11],

@@ -1,5 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Disk, DiskChange } from '@apogee/env'
+import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { folderOf, folderSync } from '../folders.ts'
 import { decodeJsonLine, encodeJsonLine } from '../json-line.ts'
 import { DamageLog, type DamageSink } from './damage-log.ts'
@@ -10,6 +11,15 @@ import { type Pace, readVersion, readWhole, readWithBackup } from './read-config
 
 /** The checksum file in the root of a store. It is outside config/, so that it outlasts a revert of that folder. */
 export const CONFIG_CHECKSUMS = 'apogee.tables'
+
+const APACHE_TABLES = [
+  'consumerOffset.json',
+  'delayOffset.json',
+  'lmqConsumerOffset.json',
+  'messageRequestMode.json',
+  'subscriptionGroup.json',
+  'topics.json',
+]
 
 interface ChecksumDeps {
   disk: Disk
@@ -45,6 +55,8 @@ export class ConfigChecksums {
   wasDamaged = false
   private readonly disk: Disk
   private readonly files = new Map<string, CheckedFile>()
+  /** The files that Apache's broker may have saved, until they are loaded. Opening the store erases the evidence. */
+  private ofApache = new Set<string>()
   private loaded: Map<string, FileRecord> | null = null
   /** The version of the file on disk; undefined after a failed write. */
   private version: FileVersion | null | undefined = null
@@ -70,12 +82,20 @@ export class ConfigChecksums {
     return this.records.get(nameOf(path))
   }
 
+  mayBeApaches(path: string): boolean {
+    return this.recordOf(path) !== undefined && this.ofApache.has(nameOf(path))
+  }
+
   /** Reads a file and compares it with its checksum. An unreadable file is corrupt. */
   stateOf(path: string): FileState {
     const record = this.recordOf(path)
     if (record === undefined) return 'unrecorded'
     try {
-      return stateOf(readWithBackup(this.disk, path, { readOnly: true }), record)
+      return stateOf(
+        readWithBackup(this.disk, path, { readOnly: true }),
+        record,
+        this.mayBeApaches(path),
+      )
     } catch {
       return 'corrupt'
     }
@@ -112,6 +132,7 @@ export class ConfigChecksums {
 
   register(path: string, file: CheckedFile): void {
     this.files.set(nameOf(path), file)
+    this.ofApache.delete(nameOf(path))
     this.kept.report(path)
     if (!this.isOpen) return
     file.writeBack()
@@ -183,6 +204,8 @@ export class ConfigChecksums {
   private load(): Map<string, FileRecord> {
     try {
       if (!this.disk.exists(this.path)) return new Map()
+      if (nameOf(this.path) === CONFIG_CHECKSUMS && hasApacheRun(this.disk, folderOf(this.path)))
+        this.ofApache = new Set(APACHE_TABLES)
       const bytes = readWhole(this.disk, this.path, { readOnly: true }) ?? Buffer.alloc(0)
       const records = decodeJsonLine(bytes, 'decimal')
       this.version = versionOf([bytes])

@@ -130,7 +130,7 @@ export class ConfigFile {
     const { checker, path, policy } = this
     const file = readWithBackup(this.disk, path, { ownerOnly: this.ownerOnly })
     const record = checker?.recordToLoad
-    const state = stateOf(file, record)
+    const state = stateOf(file, record, this.checksums?.mayBeApaches(path))
     let failure: Error | null = null
     let found: { used: Candidate; value: T } | null = null
     for (const used of candidatesOf(file, state, record, policy)) {

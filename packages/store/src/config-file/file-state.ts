@@ -94,7 +94,12 @@ export function isWritten(file: FileStamp, record: FileStamp): boolean {
   return isReplaced || Math.abs(file.modifiedMs - record.modifiedMs) > TIME_ERROR_MS
 }
 
-export function stateOf(file: FileOnDisk, record: FileRecord | undefined): FileState {
+/** `mayBeApaches`: Apache's broker, which saves this file, has run since the record was made. */
+export function stateOf(
+  file: FileOnDisk,
+  record: FileRecord | undefined,
+  mayBeApaches = false,
+): FileState {
   if (record === undefined) return 'unrecorded'
   const { backupBytes, bytes } = file
   const { versions } = record
@@ -107,6 +112,10 @@ export function stateOf(file: FileOnDisk, record: FileRecord | undefined): FileS
   const isRotated = backup !== null && isNewBackup(backupBytes!, record)
   if (isRotated && !versions.includes(backup)) return 'rewritten'
   if (bytes === null) return 'missing'
+  // Apache's broker also saves unchanged tables, so its file and its backup can both equal earlier versions.
+  const isBackupWritten =
+    backup !== null && (isRotated || file.backupModifiedMs !== record.backupModifiedMs)
+  if (mayBeApaches && isBackupWritten && isWellFormed(bytes)) return 'rewritten'
   if (versions.includes(version!))
     return isRotated || isWritten(file, record) ? 'reverted' : 'corrupt'
   if (!isWellFormed(bytes)) return 'corrupt'
