@@ -1,4 +1,5 @@
 import { leaveRaftGroup } from '@apogee/ha'
+import { readApacheQueues } from '@apogee/store'
 import { FenceLog } from './admin/fence/fence-log.ts'
 import { GroupChanges } from './admin/fence/group-changes.ts'
 import { checkRehearsalAddress } from './backup/rehearsal-isolation.ts'
@@ -39,6 +40,7 @@ import type { SlaveService } from './replication/slave/slave-service.ts'
 import { Site } from './replication/standby/site.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { RecentSends } from './send/dedup/recent-sends.ts'
+import { recordApacheDeletions } from './topic/apache-deletions.ts'
 import { TopicSpreader } from './topic/topic-spreader.ts'
 import { TransactionalMessageService } from './transaction/transactional-message-service.ts'
 
@@ -79,6 +81,7 @@ export async function storeServices(
   deps: StartDeps,
 ): Promise<BrokerServices> {
   await settleFileSizes(memory, deps)
+  const apacheQueues = readApacheQueues(deps.env.disk, memory.config.values.storePathRootDir)
   const opened = openStore(memory, deps)
   let base: BaseServices | null = null
   let users: BrokerUsers | null = null
@@ -93,6 +96,7 @@ export async function storeServices(
     await new LmqOffsets({ ...base, ...opened.tableDeps, disk: deps.env.disk }).start(
       base.files.offsets,
     )
+    if (apacheQueues !== null) recordApacheDeletions(apacheQueues, base, deps.log)
     users = new BrokerUsers(base, deps)
     // The users come first, because a tail recovery serves requests and registers this broker.
     await users.start()

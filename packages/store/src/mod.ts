@@ -37,8 +37,14 @@ export { HEAD_SIZE, hasRecordMagic, headsIn, lastHead } from './commit-log/recor
 export { CONFIG_CHECKSUMS, ConfigChecksums } from './config-file/config-checksums.ts'
 export { ConfigFile, type ConfigText } from './config-file/config-file.ts'
 export { reasonOf } from './config-file/damage-log.ts'
-export { type DamagePolicy, isMismatch, isWellFormed } from './config-file/file-state.ts'
+export {
+  type DamagePolicy,
+  type FileState,
+  isMismatch,
+  isWellFormed,
+} from './config-file/file-state.ts'
 export { readIfPossible, readWhole } from './config-file/read-config.ts'
+export { type ApacheQueues, readApacheQueues } from './consume-queue/apache-queues.ts'
 export { ConsumeQueue, type QueueWaiter } from './consume-queue/consume-queue.ts'
 export { hasQueue } from './consume-queue/layout.ts'
 export { QueueUnits } from './consume-queue/queue-units.ts'

@@ -1,8 +1,11 @@
-import type { ConfigFile } from '@apogee/store'
+import type { ConfigFile, FileState } from '@apogee/store'
 import type { TableFile } from './table-file.ts'
 
 interface LoadedTable {
-  readonly file: Pick<ConfigFile, 'endRepair' | 'keepEdit' | 'path' | 'reject' | 'substitute'>
+  readonly file: Pick<
+    ConfigFile,
+    'endRepair' | 'keepEdit' | 'outcome' | 'path' | 'reject' | 'substitute'
+  >
   readonly table: Pick<TableFile, 'changed' | 'name' | 'saveSoon'>
 }
 
@@ -38,6 +41,11 @@ export class TableRepairs {
   /** Must be called before a slave's tables are merged into those of a master. */
   keepEdits(): void {
     for (const { file } of this.all.values()) file.keepEdit()
+  }
+
+  /** Returns the state in which the table's file was found at the start. */
+  stateOf(name: string): FileState {
+    return this.all.get(name)!.file.outcome!.state
   }
 
   has(name: string): boolean {

@@ -3,7 +3,7 @@ import { isBadPlace } from '../bad-place.ts'
 import { readAt } from '../file-access.ts'
 import { folderOf, folderSync } from '../folders.ts'
 import { applyFrame, EntryWriter, framesOf } from './sums-format.ts'
-import type { SumsTable } from './sums-table.ts'
+import { SumsTable } from './sums-table.ts'
 
 export const SUMS_FILE = 'apogee.queues'
 /** The file is rewritten when its later frames are larger than its first by this much. */
@@ -16,6 +16,14 @@ const SERIES_GAP = 1000
  * checkpoint is from an earlier series, so one of the two files was restored.
  */
 export type SumsState = 'absent' | 'loaded' | 'damaged' | 'unrelated'
+
+/** Returns the topics in the file, even if it is no longer valid. Throws a DiskError. */
+export function savedTopics(disk: Disk, root: string): string[] {
+  const frames = framesOf(readSums(disk, `${root}/${SUMS_FILE}`))
+  const table = new SumsTable(frames.at(-1)?.unitsPerFile ?? 0)
+  for (const frame of frames) applyFrame(frame, table)
+  return [...table.topicNames()]
+}
 
 /**
  * Saves the checksums of the queues at each checkpoint, in two steps around the flush of the queues: `capture` and `save`.
@@ -54,7 +62,7 @@ export class SumsFile {
   /** Fills the table. `sequence` is that of apogee.checkpoint. Throws a DiskError. */
   load(sequence: number): SumsState {
     if (sequence === 0) return 'absent'
-    const frames = framesOf(this.readNow())
+    const frames = framesOf(readSums(this.deps.disk, this.path))
     const last = frames.at(-1)
     if (last === undefined || last.sequence < sequence) {
       this.sequence = sequence
@@ -156,13 +164,13 @@ export class SumsFile {
       folderSync(folderOf(path)),
     ]
   }
+}
 
-  private readNow(): Buffer {
-    try {
-      return readAt(this.deps.disk, this.path, 0)
-    } catch (error) {
-      if (isBadPlace(error)) return Buffer.alloc(0)
-      throw error
-    }
+function readSums(disk: Disk, path: string): Buffer {
+  try {
+    return readAt(disk, path, 0)
+  } catch (error) {
+    if (isBadPlace(error)) return Buffer.alloc(0)
+    throw error
   }
 }

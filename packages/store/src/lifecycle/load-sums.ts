@@ -32,10 +32,10 @@ export function loadSums(
   const state = sumsFile.load(own?.queueSums ?? 0)
   // The checksums record the size of the files, so with them a file of another size is damaged.
   if (state === 'absent') checkFileSize(deps.disk, folder, options.consumeQueueFileSize)
-  // Apache's broker records no deletion of a topic.
+  // Apache's broker records no deletion of a topic. RocketMQ 4 leaves its empty folder.
   const mayBeDeleted = hasApacheRun(deps.disk, options.root) && !planned.whole
   for (const sums of mayBeDeleted ? queues.sums.all() : []) {
-    if (!deps.disk.exists(`${folder}/${sums.topic}`)) queues.sums.remove(sums)
+    if (deps.disk.list(`${folder}/${sums.topic}`).length === 0) queues.sums.remove(sums)
   }
   const ends = Array.from(queues.sums.all(), (sums) => {
     const { end, lastPlace, queueId, topic } = sums
