@@ -8,6 +8,7 @@ import type { BrokerConfig } from './config/broker-config.ts'
 import type { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
 import { LogUsers } from './replication/log-users.ts'
 import { type MasterService, MasterServices } from './replication/master-services.ts'
+import { CommitWatch } from './replication/raft/commit-watch.ts'
 import { FullDiskTransfer } from './replication/raft/full-disk-transfer.ts'
 import type { RaftMember } from './replication/raft/raft-member.ts'
 import { RaftReferences, type SnapshotPlace } from './replication/raft/raft-references.ts'
@@ -23,7 +24,7 @@ interface RetentionDeps {
   clock: Clock
   log: Logger
   replicas: Pick<RemotingClient, 'invoke'>
-  outer: Pick<BrokerOuterApi, 'master'>
+  outer: Pick<BrokerOuterApi, 'master' | 'pauseWrites'>
   raft: RaftMember | null
   snapshot: SnapshotPlace
 }
@@ -35,8 +36,14 @@ export function withRetention(
   deps: RetentionDeps,
 ): { masterServices: MasterServices; logUsers: LogUsers } {
   const { raft, outer, store } = deps
-  const transfer = raft === null ? [] : [new FullDiskTransfer({ ...deps, member: raft })]
-  const masterServices = new MasterServices([...services, ...transfer], deps.clock)
+  const ofLeader =
+    raft === null
+      ? []
+      : [
+          new FullDiskTransfer({ ...deps, member: raft }),
+          new CommitWatch(config, { ...deps, node: raft.node }),
+        ]
+  const masterServices = new MasterServices([...services, ...ofLeader], deps.clock)
   const logUsers = new LogUsers(config, {
     ...deps,
     masterServices,

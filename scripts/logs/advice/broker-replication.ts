@@ -50,6 +50,8 @@ export const BROKER_REPLICATION_ADVICE: Readonly<Record<string, string>> = {
     'Revert the change to `dLegerPeers`, or run the commands in `reason` while a quorum of the old members is up. See [Members](../operating/clusters.md#members).',
   raft_preferred_leader_unknown:
     'Use `apogee broker set-config` to set `preferredLeaderId` to IDs listed in `dLegerPeers`.',
+  raft_commit_stalled:
+    'Check the disks of the followers, and their links to the leader. Producers use the other masters until the group commits again.',
   raft_stop_without_successor:
     'Expected when you stop the whole Raft group. Otherwise restart this member, and check `/readyz` and the log of each member in `reason` before the next stop.',
   raft_snapshot_queues_failed: `${CHECK_DISK} The leader retries at its next snapshot.`,

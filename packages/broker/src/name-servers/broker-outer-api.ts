@@ -247,6 +247,13 @@ export class BrokerOuterApi {
     return this.waitUntilRegistered()
   }
 
+  /** Registers the topics of a master as not writable, or as writable again. */
+  pauseWrites(isPaused: boolean): void {
+    if (this.builder === null) return
+    this.builder.isPaused = isPaused
+    this.deps.topics.touch()
+  }
+
   /** Unregisters this broker at all NameServers. Resolves when each of them has answered, after 3 s in any case. */
   stop(): Promise<void> {
     this.timer?.cancel()

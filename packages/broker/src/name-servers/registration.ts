@@ -51,6 +51,8 @@ export class RegistrationBuilder {
   private readonly claim: { readonly current: StoreClaim }
   /** While true, topics are registered as not writable: the broker is about to stop, or does not take messages yet. */
   isRetired = false
+  /** Like `isRetired`, for a master that keeps its role but cannot store messages at the moment. */
+  isPaused = false
 
   constructor(
     config: BrokerConfig,
@@ -81,7 +83,7 @@ export class RegistrationBuilder {
   *build(part: RegistrationPart<TopicConfig>): Steps<Registration> {
     const { topics, version } = part
     // The compressed form has no topicSysFlag, and would lose WRITES_PAUSED and DEDUPLICATED.
-    const hasFlags = this.isRetired || topics.some(({ dedup }) => dedup !== null)
+    const hasFlags = this.isRetired || this.isPaused || topics.some(({ dedup }) => dedup !== null)
     const compressed = this.config.values.compressedRegister && !hasFlags
     const fields = this.fields(compressed)
     if (!part.isWhole) fields.set(PARTIAL_REGISTRATION, ['', ...part.deleted, ''].join(';'))
@@ -168,7 +170,8 @@ export class RegistrationBuilder {
    */
   private get permission(): number {
     const { brokerId, brokerPermission } = this.config.values
-    const isWritable = brokerId === 0 && !this.isRetired && this.topics.retirementStage === 0
+    const isWritable =
+      brokerId === 0 && !this.isRetired && !this.isPaused && this.topics.retirementStage === 0
     return isWritable ? brokerPermission : brokerPermission & ~PermName.WRITE
   }
 

@@ -214,6 +214,11 @@ export class RaftNode implements NodeHost {
     return this.core.commit
   }
 
+  /** On the leader: how long written records have waited without any progress of the commit. */
+  get commitStuckMs(): number {
+    return this.roles.stuckMs(this.nowMs)
+  }
+
   /** Highest commit that a leader has told. This node's log may not reach that far. */
   get heardCommit(): number {
     return this.core.heardCommit

@@ -1,0 +1,66 @@
+import type { Logger } from '@apogee/base'
+import type { Clock, Timer } from '@apogee/env'
+import type { RaftNode } from '@apogee/ha'
+import type { BrokerConfig } from '../../config/broker-config.ts'
+import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
+import type { MasterService } from '../master-services.ts'
+
+const CHECK_MS = 1000
+/** A leader whose own disk hangs resigns after this long. */
+const STALL_MS = 5000
+
+interface CommitWatchDeps {
+  clock: Clock
+  log: Logger
+  node: Pick<RaftNode, 'commitStuckMs'>
+  outer: Pick<BrokerOuterApi, 'pauseWrites'>
+}
+
+/**
+ * Takes a group out of the producers' routes while its leader cannot commit. Followers whose disks hang still respond, so
+ * the leader stays, and each send would wait for its timeout.
+ */
+export class CommitWatch implements MasterService {
+  private readonly config: BrokerConfig
+  private readonly deps: CommitWatchDeps
+  private timer: Timer | null = null
+  private isStalled = false
+
+  constructor(config: BrokerConfig, deps: CommitWatchDeps) {
+    this.config = config
+    this.deps = deps
+  }
+
+  start(): void {
+    this.stop()
+    this.check()
+  }
+
+  drain(): void {
+    this.stop()
+  }
+
+  stop(): void {
+    this.timer?.cancel()
+    this.timer = null
+  }
+
+  private check(): void {
+    const { clock, log, node, outer } = this.deps
+    this.timer = clock.after(CHECK_MS, () => this.check())
+    const isStalled = node.commitStuckMs >= Math.max(STALL_MS, this.config.values.slaveTimeout)
+    if (isStalled === this.isStalled) return
+    this.isStalled = isStalled
+    outer.pauseWrites(isStalled)
+    if (isStalled)
+      log.warn(
+        { event: 'raft_commit_stalled' },
+        'A quorum responds but stores no records; the leader registers its topics as not writable until it commits again',
+      )
+    else
+      log.info(
+        { event: 'raft_commit_resumed' },
+        'The Raft group commits again, and its topics are writable',
+      )
+  }
+}
