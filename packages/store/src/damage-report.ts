@@ -40,6 +40,8 @@ export class DamageReport {
   unlisted = 0
   /** The latest repairs, newest first. */
   readonly latestRepairs: Damage[] = []
+  /** An operator has deleted the log below this offset together with its queues. Only a replica's copy was still wanted. */
+  emptiedBelow = 0
   private readonly listed = new Map<string, OpenDamage>()
 
   /** The damage that is not repaired, oldest first. */
@@ -73,8 +75,9 @@ export class DamageReport {
 
   /** Records that no intact copy exists. Returns false if that was known. */
   lost(damage: Damage, messages: readonly LostMessages[] = []): boolean {
-    this.found(damage)
     const key = keyOf(damage)
+    if (this.isEmptied(damage)) return this.listed.delete(key)
+    this.found(damage)
     const before = this.listed.get(key)
     if (before !== undefined) this.listed.set(key, { ...damage, isLost: true, messages })
     return before?.isLost !== true
@@ -82,6 +85,7 @@ export class DamageReport {
 
   /** Does nothing unless the damage is open. */
   repaired(damage: Damage): void {
+    if (this.isEmptied(damage)) this.emptiedBelow = 0
     if (!this.listed.delete(keyOf(damage))) return
     this.repairedByKind[damage.kind]++
     if (this.latestRepairs.unshift(damage) > REPAIRS_MAX) this.latestRepairs.pop()
@@ -90,6 +94,10 @@ export class DamageReport {
   /** Drops damage that no longer matters without counting a repair, for example after retention has deleted its file. */
   forget(isObsolete: (damage: OpenDamage) => boolean): void {
     for (const [key, damage] of this.listed) if (isObsolete(damage)) this.listed.delete(key)
+  }
+
+  private isEmptied({ from = Infinity, kind }: Damage): boolean {
+    return (kind === 'log_file' || kind === 'record') && from < this.emptiedBelow
   }
 }
 

@@ -1,5 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { removeTree } from '@apogee/store'
 import { RaftBrokers } from './raft/testing/raft-brokers.ts'
 import type { BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
 import { ReplicaPair } from './testing/replica-pair.ts'
@@ -65,6 +66,46 @@ for (const [loss, files] of Object.entries(LOSSES)) {
     await pair.stop()
   })
 }
+
+function empty({ simHost }: BrokerNode): void {
+  for (const folder of ['commitlog', 'consumequeue', 'index'])
+    removeTree(simHost.disk, `/store/${folder}`)
+}
+
+for (const topology of ['pair', 'Raft group'] as const) {
+  test(`a ${topology} reports no loss after the log and the queues of all its brokers were deleted`, async () => {
+    const group = topology === 'pair' ? null : await new RaftBrokers(SEED, 3, FILES).start()
+    const pair = group === null ? await new ReplicaPair(SEED, FILES, FILES).start() : null
+    const { cluster } = group ?? pair!
+    const nodes = group?.nodes ?? [pair!.slave, pair!.master]
+    const master = async (): Promise<BrokerNode> => (await group?.leader()) ?? pair!.master
+    await cluster.createTopic(await master(), 'orders', 1)
+    await fill(cluster, await master())
+    const leader = await master()
+    for (const node of nodes) if (node !== leader) await node.stop()
+    await leader.stop()
+    for (const node of nodes) empty(node)
+    for (const node of nodes) await node.start()
+    await cluster.pass(group === null ? 3000 : 35_000)
+    equal((await cluster.send(await master(), 'orders', 'next')).fields.get('queueOffset'), '30')
+    await cluster.pass(3000)
+    for (const node of nodes) {
+      deepEqual(await cluster.texts(node, 'orders', 30), ['next'])
+      deepEqual(node.services.store.damageReport.open, [])
+    }
+  })
+}
+
+test('a master whose log and queues were deleted gets its messages back from a slave', async () => {
+  const pair = await filledPair(SEED)
+  const { cluster, master, slave } = pair
+  await master.stop()
+  empty(master)
+  await master.start()
+  await cluster.pass(12_000)
+  await assertHealed(cluster, [master, slave], TEXTS)
+  equal(master.services.store.damageReport.emptiedBelow, 0)
+})
 
 test('a killed master that has lost its last file also recovers the messages behind its checkpoint', async () => {
   const pair = await filledPair(SEED + 1)

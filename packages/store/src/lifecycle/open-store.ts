@@ -31,6 +31,8 @@ export function openStore(
   try {
     const facts = readStoreFacts(disk, options)
     const { absent, lostFiles } = prepareFiles(facts, roleOf(options, deps), deps)
+    const wasEmptied = facts.files.length === 0 && !facts.hasQueuesBeyondLog
+    if (wasEmptied) damage.emptiedBelow = lostFiles.at(-1)?.to ?? 0
     const stored = createStoredParts(options, deps, lock, damage)
     stored.queues.setDeletedTopics(deletedTopics)
     for (const { flaw, start } of lostFiles) if (flaw === 'missing') stored.files.recreated(start)
