@@ -28,7 +28,6 @@ export function recordApacheDeletions(left: ApacheQueues, owners: Owners, log: L
     ['advanced', 'rewritten'].includes(repairs.stateOf('topics')) && identity.storeId !== ''
   // Apache's slave keeps the queues of deleted topics. It learns of the deletions from its master's records.
   if (!isSaved || config.values.brokerRole === 'SLAVE') return
-  // A deletion removes the offsets, too.
   const isConsumed = (topic: string): boolean =>
     offsets
       .whichGroupByTopic(topic)
@@ -37,7 +36,7 @@ export function recordApacheDeletions(left: ApacheQueues, owners: Owners, log: L
   for (const topic of new Set([...left.topics, ...store.topicNames()])) {
     if (!left.lacksQueues(topic) || topics.isSystemTopic(topic) || isLiteQueue(topic)) continue
     const isListed = topics.select(topic) !== undefined
-    if (isListed && (!left.wasDeleted(topic) || isConsumed(topic))) continue
+    if (isListed && !left.wasDeleted(topic, isConsumed(topic))) continue
     deleted.add(topic, store.maxPhysicalOffset)
     if (!isListed) offsets.cleanOffsetByTopic(topic)
     log.info(

@@ -12,8 +12,8 @@ export interface ApacheQueues {
   /** The topics that had queues before its run, or have a folder now. Recovery may find others. */
   readonly topics: readonly string[]
   lacksQueues(topic: string): boolean
-  /** Whether only a deletion explains that the topic lacks queues. */
-  wasDeleted(topic: string): boolean
+  /** Whether only a deletion explains that the topic lacks queues. RocketMQ 5 also deletes its consumer offsets. */
+  wasDeleted(topic: string, hasOffsets: boolean): boolean
 }
 
 /** Returns null unless Apache's broker has run since this one. Call it before the store opens. Throws a DiskError. */
@@ -29,6 +29,7 @@ export function readApacheQueues(disk: Disk, root: string): ApacheQueues | null 
   return {
     topics: [...folders, ...savedTopics(disk, root)],
     lacksQueues: (topic) => !kept.has(topic),
-    wasDeleted: (topic) => isComplete && !kept.has(topic) && (hadLog || !folders.has(topic)),
+    wasDeleted: (topic, hasOffsets) =>
+      isComplete && !kept.has(topic) && (folders.has(topic) ? hadLog : !hasOffsets),
   }
 }
