@@ -23,7 +23,7 @@ export function isHead(bytes: Uint8Array, at: number, offset: number): boolean {
   return hasRecordMagic(bytes, at) && readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset
 }
 
-/** Returns the position of the last head up to `atMax` in `bytes`, which begin at the offset `start`; −1 if there is none. */
+/** Returns the position of the last head up to `atMax` in `bytes`, which begin at the offset `start`, or −1. */
 export function lastHead(bytes: Buffer, start: number, atMax: number): number {
   for (let at = atMax; at >= 0; at--) {
     at = bytes.lastIndexOf(MAGIC_PREFIX, at + RECORD_MAGIC) - RECORD_MAGIC

@@ -158,7 +158,7 @@ export class RepairQueue {
   /** The log was truncated at `offset`. */
   truncatedFrom(offset: number): void {
     // The repair of a doubtful read has no range.
-    const isAwaited = this.awaited.keys().some((from) => from >= offset)
+    const isAwaited = [...this.awaited.keys()].some((from) => from >= offset)
     if (!isAwaited && this.ranges.overlapping(offset, Number.POSITIVE_INFINITY).length === 0) return
     this.truncations++
     this.ranges.remove(offset, Number.POSITIVE_INFINITY)

@@ -23,7 +23,7 @@ export class RepairScene {
   readonly bytes: Buffer = Buffer.from(this.intact)
   readonly damage: DamageReport = new DamageReport()
   readonly logs: Parameters<typeof recordingLogger>[0] = []
-  readonly files: { minOffset: number; empty: boolean; isRecreated: () => boolean }
+  readonly files: { minOffset: number; empty: boolean; isRecreated: (offset: number) => boolean }
   readonly queue: RepairQueue
   /** The offsets of the requests to the replica, and their times. */
   readonly asked: number[] = []
