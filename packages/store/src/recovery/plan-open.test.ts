@@ -331,3 +331,7 @@ test('missing files are found at any offset, up to the synced end and a limit', 
   deepEqual(startsFor(1e9, 1e9 + 200), [1e9 + 100])
   deepEqual(startsFor(0, 1e9), [])
 })
+
+test('a crashed store whose only copy is at another site does not start without its log', () => {
+  equal(textOf(planOpen({ ...INTACT, ...CRASHED, ...NO_LOG }, 'remote')), MISSING)
+})

@@ -23,7 +23,7 @@ const PROGRESS = [
 ]
 const TABLES = ['offsets []', 'delete g', 'delete orders']
 
-/** A broker whose tables record their changes. Its log has five messages of 100 bytes, which the group g has read. */
+/** A broker whose tables record their changes. Its log ends at 500. */
 class Scene {
   readonly clock = new SimClock({ wallStartMs: WALL_MS })
   readonly disk = new SimDisk({ clock: this.clock, prng: new Prng(1) })
@@ -36,9 +36,6 @@ class Scene {
     maxPhysicalOffset: 500,
     lastStoreTimestamp: 0,
     hasQueuedMessages: true,
-    minOffset: () => 0,
-    maxOffset: () => 5,
-    positionOf: (_topic: string, _queueId: number, offset: number) => offset * 100,
   }
   readonly deps: Deps
 
@@ -94,7 +91,6 @@ class Scene {
     const rows = ['g', 'CID_RMQ_SYS_TRANS'].map((group) => ({
       group,
       topic: 'orders',
-      offsets: { entries: () => [[0, 5]] },
     }))
     return {
       deleted: {
@@ -103,11 +99,9 @@ class Scene {
       },
       deletedGroups: { clear: () => add('clear deleted groups') },
       logBreaks: { addFork: (at: number) => add(`fork at ${at}`) },
-      slaveOffsets: { clear: () => add('clear held offsets'), among: () => [] },
+      slaveOffsets: { clear: () => add('clear held offsets') },
       offsets: {
         all: () => rows,
-        merge: ([row]: { group: string; offsets: number[][] }[]) =>
-          add(`lower ${row!.group} to ${row!.offsets[0]![1]}`),
         removeTable: (_topic: string, group: string) => add(`remove ${group}`),
         replaceAll: (all: unknown) => add(`offsets ${JSON.stringify(all)}`),
       },
@@ -147,7 +141,7 @@ test('the facts name the role, the latest deletion and the age of the log', () =
 for (const role of ['slave', 'standby'] as const) {
   test(`a diverged ${role} records a fork, fits its tables and stops before it saves and cuts its log`, async () => {
     const it = await new Scene(role).run(DIVERGED)
-    deepEqual(it.calls, [...FORK, 'lower g to 3', 'clear deleted groups', ...PROGRESS, STOP])
+    deepEqual(it.calls, [...FORK, 'clear deleted groups', ...PROGRESS, STOP])
     deepEqual([it.logBytes, it.saved], [300, ['300-9000-kept.log 200']])
     const keep = '/store/diverged/300-9000-kept.log'
     deepEqual(it.events[0], {
@@ -164,8 +158,8 @@ test('a master keeps its progress, and also saves what it appended while it stop
   const it = new Scene('master')
   it.store.maxPhysicalOffset = 600
   await it.run({ cause: 'chosen', at: 300 })
-  deepEqual(it.calls, [...FORK, 'lower g to 3', 'clear deleted groups', STOP])
-  deepEqual(it.saved, ['300-9000-kept.log 300'])
+  deepEqual(it.calls, [...FORK, 'clear deleted groups', STOP])
+  deepEqual([it.saved, it.disk.list('/store/config')], [['300-9000-kept.log 300'], []])
 })
 
 test('a slave that an operator has overruled starts over with the tables of its master', async () => {

@@ -32,6 +32,7 @@ test('a planned promotion drains, makes everything durable, and only then saves 
   ])
   const { epoch, forkAt, ownFrom, previousEpoch, promotion, role } = it.state
   deepEqual([role, promotion, epoch, previousEpoch], ['primary', 'founder', WALL_MS, 3])
+  deepEqual(it.state.before, { epoch: 3, previousEpoch: 0, forkAt: 0 })
   deepEqual([forkAt, ownFrom, markIn(it.topics)], [400, -1, null])
   deepEqual([it.restarts, it.roles.isSwitching], [[null], true])
   deepEqual(it.warnings, [
@@ -212,7 +213,9 @@ test("another cluster's switch demotes only a store without messages", async () 
   const foreign = { ...LATER, replicaSetId: 'other' }
   await it.outcome(it.roles.learn(foreign, false))
   deepEqual(it.calls, [])
-  await it.outcome(it.roles.learn({ ...foreign, role: 'standby', epoch: 0 }, false))
+  await it.outcome(
+    it.roles.learn({ ...foreign, role: 'standby', epoch: 0, previousEpoch: 0 }, false),
+  )
   deepEqual([it.state.otherSites, it.calls], [['b:9876'], ['save site']])
   it.store.hasQueuedMessages = false
   await it.outcome(it.roles.learn(foreign, false))

@@ -4,7 +4,10 @@ import { changeFor, decodeNote, encodeNote, type SiteNote } from './site-note.ts
 import { NO_SITE, type SiteState } from './site-state.ts'
 import { noteOf } from './testing/site-scene.ts'
 
-const SWITCH = { epoch: 9, previousEpoch: 3, forkAt: 500 }
+const FIRST = { epoch: 3, previousEpoch: 0, forkAt: 100 }
+const AWAY = { epoch: 9, previousEpoch: 3, forkAt: 500 }
+const SWITCH = { ...AWAY, before: FIRST }
+const SWITCH_BACK = { epoch: 12, previousEpoch: 9, forkAt: 700, before: AWAY }
 
 function change(
   own: Partial<SiteState>,
@@ -23,6 +26,7 @@ test('a note is malformed if a field is missing or has the wrong type', () => {
     { role: 'master' },
     { epoch: 1.5 },
     { site: 1 },
+    { before: { epoch: 1 } },
     { otherSites: 'a' },
     { otherSites: ['a', 1] },
   ])
@@ -70,4 +74,36 @@ test('a broker takes the role of a broker of its own site that knows a later swi
   deepEqual(change({ role: 'standby' }, SWITCH, true), promoted)
   const note = { ...SWITCH, role: 'standby', otherSites: ['c:9876'] } as const
   deepEqual(change({}, note, true), { ...note, isSeeded: true, ownFrom: 500 })
+})
+
+test('a primary that has missed a switch and the switch back is demoted as of the first one', () => {
+  const own = { otherSites: ['a:9876'], standbyOf: 'a:9876' }
+  const demoted = { ...AWAY, role: 'standby', isSeeded: true, ownFrom: 500 }
+  const ofOwnSite = { ...SWITCH_BACK, otherSites: ['c:9876'] }
+  deepEqual(change(own, ofOwnSite, true), { ...demoted, otherSites: ['a:9876', 'c:9876'] })
+  const ofStandby = { ...SWITCH_BACK, role: 'standby' } as const
+  deepEqual(change(own, ofStandby, false), { ...demoted, otherSites: ['a:9876', 'b:9876'] })
+  // Earlier versions do not tell the switch before the latest one.
+  for (const before of [undefined, FIRST]) {
+    const { epoch, ownFrom } = change(own, { ...ofOwnSite, before }, true)!
+    deepEqual([epoch, ownFrom], [9, 0])
+  }
+})
+
+test('a broker that is no such primary takes the latest switch', () => {
+  const own = { otherSites: ['a:9876'] }
+  for (const [changed, role] of [
+    [change({}, SWITCH_BACK, true), 'primary'],
+    [change({ ...own, epoch: 9 }, SWITCH_BACK, true), 'primary'],
+    [change({ ...own, role: 'standby' }, SWITCH_BACK, true), 'primary'],
+    [change(own, SWITCH_BACK, false), 'standby'],
+  ] as const)
+    deepEqual([changed!.epoch, changed!.role], [12, role])
+})
+
+test("a restored primary takes the epoch before its standby's", () => {
+  deepEqual(change({}, { ...SWITCH_BACK, role: 'standby' }, false), {
+    epoch: 9,
+    otherSites: ['b:9876'],
+  })
 })
