@@ -1,6 +1,7 @@
 import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
+import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
 import type { MasterService } from '../master-services.ts'
@@ -14,6 +15,7 @@ interface CommitWatchDeps {
   log: Logger
   node: Pick<RaftNode, 'commitStuckMs'>
   outer: Pick<BrokerOuterApi, 'pauseWrites'>
+  store: Pick<MessageStore, 'replication'>
 }
 
 /**
@@ -24,15 +26,21 @@ export class CommitWatch implements MasterService {
   private readonly config: BrokerConfig
   private readonly deps: CommitWatchDeps
   private timer: Timer | null = null
+  private isLeader = false
   private isStalled = false
 
   constructor(config: BrokerConfig, deps: CommitWatchDeps) {
     this.config = config
     this.deps = deps
+    // An idle leader needs no timer.
+    deps.store.replication.onProgress(() => {
+      if (this.isLeader) this.checkSoon()
+    })
   }
 
   start(): void {
     this.stop()
+    this.isLeader = true
     this.check()
   }
 
@@ -43,11 +51,17 @@ export class CommitWatch implements MasterService {
   stop(): void {
     this.timer?.cancel()
     this.timer = null
+    this.isLeader = false
+  }
+
+  private checkSoon(): void {
+    this.timer ??= this.deps.clock.after(CHECK_MS, () => this.check())
   }
 
   private check(): void {
-    const { clock, log, node, outer } = this.deps
-    this.timer = clock.after(CHECK_MS, () => this.check())
+    const { log, node, outer } = this.deps
+    this.timer = null
+    if (node.commitStuckMs > 0) this.checkSoon()
     const isStalled = node.commitStuckMs >= Math.max(STALL_MS, this.config.values.slaveTimeout)
     if (isStalled === this.isStalled) return
     this.isStalled = isStalled
