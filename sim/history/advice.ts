@@ -126,7 +126,8 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   ],
   [
     /resolve-divergence -b (\S+) --keep (n\d)`(?: or `--keep (n\d))?/,
-    (history, { site }, [, name, first, second]) => {
+    (history, { site, text }, [, name, first, second]) => {
+      history.oracle.checkSplitGroup(text)
       history.scene.ledger.note('failover')
       return history.scene
         .admin(site)

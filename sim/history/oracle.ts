@@ -67,6 +67,12 @@ export class Oracle {
       this.violate({ rule: 'truth', text: 'an intact store is reported' }, texts[0]!)
   }
 
+  /** Rule 4: the members of a group have different logs only if they had two writers, or if a store was changed. */
+  checkSplitGroup(finding: string): void {
+    if (!this.scene.ledger.has('fault', 'rollback'))
+      this.violate({ rule: 'one-writer', text: 'a Raft group has two logs' }, finding)
+  }
+
   /** Rules 1 and 3, once all servers are up and the advice is followed. */
   checkServed(served: ReadonlySet<string>): void {
     const { brokers, ledger } = this.scene
