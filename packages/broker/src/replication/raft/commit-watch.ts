@@ -13,7 +13,7 @@ const STALL_MS = 5000
 interface CommitWatchDeps {
   clock: Clock
   log: Logger
-  node: Pick<RaftNode, 'commitStuckMs'>
+  node: Pick<RaftNode, 'commit' | 'commitStuckMs'>
   outer: Pick<BrokerOuterApi, 'pauseWrites'>
   store: Pick<MessageStore, 'replication'>
 }
@@ -34,7 +34,7 @@ export class CommitWatch implements MasterService {
     this.deps = deps
     // An idle leader needs no timer.
     deps.store.replication.onProgress(() => {
-      if (this.isLeader) this.checkSoon()
+      if (this.isLeader && deps.store.replication.written > deps.node.commit) this.checkSoon()
     })
   }
 
