@@ -24,7 +24,8 @@ export function runApache(volume: Volume, deletedTopic: string | null): void {
     for (const file of [`${path}.bak`, path])
       volume.write(file, Buffer.from(text.replace(/"(\d+)":/g, '$1:')))
   }
-  if (deletedTopic !== null) volume.remove(`${ROOT}/consumequeue/${deletedTopic}`)
+  // The empty folder of the topic stays.
+  if (deletedTopic !== null) volume.remove(`${ROOT}/consumequeue/${deletedTopic}/0`)
 }
 
 /** Keys that are numbers have no quotes in these files. */

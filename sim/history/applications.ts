@@ -122,10 +122,11 @@ export class Producer extends Client {
 
 /**
  * - `prompt`: a push consumer that reads after every step.
+ * - `late`: a push consumer that first reads after the last step, before the operator brings everything back.
  * - `push`, `lite`, `broadcast`: these keep their offsets in memory, and only know the first site until the end.
  * - `restarted`: a push consumer that always resumes from its committed offset.
  */
-export const CONSUMER_KINDS = ['prompt', 'push', 'lite', 'broadcast', 'restarted'] as const
+export const CONSUMER_KINDS = ['prompt', 'late', 'restarted', 'push', 'lite', 'broadcast'] as const
 export type ConsumerKind = (typeof CONSUMER_KINDS)[number]
 
 export class Consumer extends Client {
@@ -146,7 +147,8 @@ export class Consumer extends Client {
   /** Reads every queue to its end, from a slave if there is no master. Resolves to whether it has reached all ends. */
   async consume(followsPrimary: boolean): Promise<boolean> {
     const { kind, scene } = this
-    const site = followsPrimary || kind === 'prompt' || kind === 'restarted' ? scene.primary : 'a'
+    const site =
+      followsPrimary || ['prompt', 'late', 'restarted'].includes(kind) ? scene.primary : 'a'
     let isAtEnd = true
     for (const name of scene.brokerNames) {
       const isReplica = (one: Server): boolean => one.brokerName === name && one.isUp

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { demand } from '@apogee/base/testing/breach'
 import { doctor, followAdvice, followOfflineAdvice } from './advice.ts'
-import { Client, CONSUMER_KINDS, Consumer, Producer } from './applications.ts'
+import { Client, CONSUMER_KINDS, Consumer, type ConsumerKind, Producer } from './applications.ts'
 import type { SiteName } from './layouts.ts'
 import { TOPICS } from './ledger.ts'
 import { Oracle } from './oracle.ts'
@@ -13,6 +13,7 @@ import { mount } from './store-steps.ts'
 
 /** The operator follows advice, or waits, at most this often. */
 const ADVICE_ROUNDS = 24
+const SAVE_MS = 1500
 const SWITCH_WAIT_MS = 10_000
 
 export class History {
@@ -89,14 +90,14 @@ export class History {
 
   /** Resolves to false if the step is not possible. */
   async perform(text: string): Promise<boolean> {
-    const { consumers, oracle, scene } = this
+    const { oracle, scene } = this
     const step = stepsOf(scene.layout).get(text)
     demand(step !== undefined, 'script: there is no such step', text)
     if (step.isPossible?.(this) === false) return false
     scene.trace.add('STEP', text)
     await step.perform(this)
     await scene.calm()
-    await consumers[0]!.consume(false)
+    await this.consumer('prompt').consume(false)
     oracle.checkConservation()
     // A later restart may clear the finding.
     if (oracle.awaitsReport) oracle.checkFindings(await doctor(this))
@@ -104,7 +105,11 @@ export class History {
   }
 
   async consume(): Promise<void> {
-    for (const consumer of this.consumers) await consumer.consume(false)
+    await this.consumer('restarted').consume(false)
+    // The commits of the others cause a further save, so that the offset table's earlier version has this one.
+    await this.scene.sleep(SAVE_MS)
+    for (const kind of ['push', 'lite', 'broadcast'] as const)
+      await this.consumer(kind).consume(false)
   }
 
   /** Runs a change of a store for which the servers are not to blame. */
@@ -122,7 +127,7 @@ export class History {
       topic,
       isConfirmed ? this.oracle.inLog(master) : new Set(),
     )
-    this.consumers.at(-1)!.positions.delete(`${brokerName} ${topic}`)
+    this.consumer('restarted').positions.delete(`${brokerName} ${topic}`)
   }
 
   async switchTo(site: SiteName, acceptsLoss: boolean): Promise<void> {
@@ -143,6 +148,7 @@ export class History {
   /** Repairs the cluster as its operator would, and checks all rules. */
   async finish(): Promise<void> {
     const { consumers, oracle, producer, scene } = this
+    await this.consumer('late').consume(false)
     scene.trace.add('STEP', 'the operator brings everything back')
     scene.heal()
     for (const server of scene.servers.filter(({ unmounted }) => unmounted !== null))
@@ -175,6 +181,10 @@ export class History {
     if (scene.ledger.has('fault', 'rollback')) return
     await scene.stop(...scene.servers)
     for (const server of scene.brokers) await followOfflineAdvice(this, server)
+  }
+
+  private consumer(kind: ConsumerKind): Consumer {
+    return this.consumers[CONSUMER_KINDS.indexOf(kind)]!
   }
 
   /** Rule 5. */
