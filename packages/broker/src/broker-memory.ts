@@ -86,12 +86,6 @@ export function memoryServices(
   consumers.onReplaced = ({ data, filter }) => longPolling.filterReplaced(data.topic, filter)
   const topics = new TopicConfigManager(config, common)
   const offsets = new ConsumerOffsetManager(config, common)
-  const logBreaks = new LogBreaks()
-  // Also for the deletions that a start repeats, before any request is served.
-  offsets.deletionListeners.push((topic, group) => {
-    if (topic !== null && logBreaks.readers.topics.has(topic)) logBreaks.onChange()
-    if (group === null || !consumers.get(group)) logBreaks.readers.delete(topic, group)
-  })
   const deletedGroups = new DeletedGroups(
     () => config.values.groupsMax,
     () => clock.wallMs(),
@@ -127,7 +121,7 @@ export function memoryServices(
     offsets,
     slaveOffsets: new SlaveOffsets(),
     lastBackup: new LastBackup(),
-    logBreaks,
+    logBreaks: logBreaksFor(offsets, consumers),
     lockOwners: new LockOwners(),
     offsetResets: new OffsetResets(),
     replicaState: new ReplicaState(),
@@ -147,4 +141,14 @@ export function memoryServices(
     silentFailures,
     requests: new RequestMetrics(silentFailures),
   }
+}
+
+/** The breaks forget the readers of what is deleted, also when a start repeats a deletion before any request is served. */
+function logBreaksFor(offsets: ConsumerOffsetManager, consumers: ConsumerManager): LogBreaks {
+  const logBreaks = new LogBreaks()
+  offsets.deletionListeners.push((topic, group) => {
+    if (topic !== null && logBreaks.readers.topics.has(topic)) logBreaks.onChange()
+    if (group === null || !consumers.get(group)) logBreaks.readers.delete(topic, group)
+  })
+  return logBreaks
 }

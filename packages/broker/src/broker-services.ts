@@ -40,7 +40,7 @@ import type { SlaveService } from './replication/slave/slave-service.ts'
 import { Site } from './replication/standby/site.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { RecentSends } from './send/dedup/recent-sends.ts'
-import { recordApacheDeletions } from './topic/apache-deletions.ts'
+import { recordApacheDeletions } from './start/apache-deletions.ts'
 import { TopicSpreader } from './topic/topic-spreader.ts'
 import { TransactionalMessageService } from './transaction/transactional-message-service.ts'
 

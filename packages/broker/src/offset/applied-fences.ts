@@ -1,7 +1,9 @@
 // An offset table counts the fences whose changes it has: see FenceLog. Of two tables, the one with more is the later one.
 import { SystemTopic } from '@apogee/protocol'
-import { REVIVE_GROUP } from '../pop/revive-log.ts'
 import type { ConsumerOffsetManager } from './consumer-offset-manager.ts'
+
+/** The group whose consumer offsets say which records of the revive queues and of the fence log are finished. */
+export const REVIVE_GROUP = 'CID_RMQ_SYS_REVIVE_GROUP'
 
 /** Returns −1 if the table lacks the count. */
 export function appliedFences(offsets: Pick<ConsumerOffsetManager, 'queryOffset'>): number {

@@ -1,10 +1,11 @@
 import type { Clock, Timer } from '@apogee/env'
 import { type AckSink, APPEND_OK, isStored } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { REVIVE_GROUP } from '../offset/applied-fences.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { CheckPoint } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'
-import { REVIVE_GROUP, type ReviveLog } from './revive-log.ts'
+import type { ReviveLog } from './revive-log.ts'
 
 /** At most so many records are written in one turn of the event loop, so that sends and pulls are served in between. */
 const AT_ONCE = 500

@@ -1,12 +1,12 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
+import { REVIVE_GROUP } from '../offset/applied-fences.ts'
 import { RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { isProgress } from '../replication/slave/core/progress-offsets.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
 import { PopConsumer, popScene } from '../testing/pop.ts'
 import type { BrokerNode } from '../testing/server-world.ts'
-import { REVIVE_GROUP } from './revive-log.ts'
 
 const SEED = 716
 

@@ -26,9 +26,6 @@ import {
   orderText,
 } from './core/revive-records.ts'
 
-/** The group whose consumer offsets say which records of the revive queues are finished. */
-export const REVIVE_GROUP = 'CID_RMQ_SYS_REVIVE_GROUP'
-
 /** A record without a sink would count as the beginning of a batch; see CommitLog.append. */
 export const NOBODY: AckSink = { stored: () => {} }
 

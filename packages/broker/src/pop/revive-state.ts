@@ -2,6 +2,7 @@ import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { isReviveTopic } from '@apogee/protocol'
 import { APPEND_BUSY, type AppendStatus, type MessageStore } from '@apogee/store'
+import { REVIVE_GROUP } from '../offset/applied-fences.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { type AppendedRecord, appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { QueueReplay } from '../redelivery/queue-replay.ts'
@@ -14,7 +15,7 @@ import { CheckPoint, OrderLock, type PopQueue } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'
 import { type OrderFields, type ReviveRecord, readReviveRecord } from './core/revive-records.ts'
 import { INVISIBLE_MAX_MS } from './pop-checks.ts'
-import { REVIVE_GROUP, type ReviveLog } from './revive-log.ts'
+import type { ReviveLog } from './revive-log.ts'
 
 const DISPATCH_POLL_MS = 5
 /** At most so many check points are written again in one turn of the event loop. */

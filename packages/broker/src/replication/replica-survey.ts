@@ -9,9 +9,6 @@ import { APOGEE_HA_VERSION } from './replication-info.ts'
 /** How long a registered broker has to describe itself. */
 export const BROKER_TIMEOUT_MS = 2000
 
-/** The key of the runtime info for MessageStore.expiredBelow. */
-export const EXPIRED_BELOW_KEY = 'commitLogExpiredBelow'
-
 type Client = Pick<RemotingClient, 'invoke'>
 
 /** A broker's description of its store, from GET_BROKER_RUNTIME_INFO (28). */
@@ -94,14 +91,6 @@ export async function surveyReplicas(
     hasOtherMaster: replicas.some(({ brokerId, facts }) => brokerId === 0 && facts !== null),
     slaves: replicas.filter(({ brokerId }) => brokerId !== 0),
   }
-}
-
-/** Resolves to the offset below which a broker's retention has deleted its log; 0 if it does not tell. */
-export async function askExpiredBelow(client: Client, address: string | null): Promise<number> {
-  const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
-  const runtime =
-    address === null ? null : await query(client, address, request, KVTable, BROKER_TIMEOUT_MS)
-  return Number(runtime?.table.get(EXPIRED_BELOW_KEY)) || 0
 }
 
 /** Resolves to null when the broker at `address` does not answer, or says that it has another name. */

@@ -8,9 +8,8 @@ import {
   type MessageStore,
   ROOM_FLOOR,
 } from '@apogee/store'
-import { appliedFences } from '../../offset/applied-fences.ts'
+import { appliedFences, REVIVE_GROUP } from '../../offset/applied-fences.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
-import { REVIVE_GROUP } from '../../pop/revive-log.ts'
 import type { LongPolling, QueueWatcher } from '../../pull/long-polling.ts'
 import { appendedTo, awaitAppendOutcome } from '../../redelivery/late-record.ts'
 import { draftNew } from '../../redelivery/message-drafts.ts'

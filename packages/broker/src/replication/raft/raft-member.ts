@@ -19,7 +19,7 @@ import { followerId, preferredLeaders, raftConfigProblem } from '../../config/ra
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { LatencyHistogram } from '../../stats/latency-histogram.ts'
 import type { StoreIdentity } from '../../versions/store-identity.ts'
-import { askExpiredBelow } from '../replica-survey.ts'
+import { askExpiredBelow } from '../shortening/expired-below.ts'
 import type { Shortening } from '../shortening/plan-shortening.ts'
 import { nodeOptions } from './node-options.ts'
 import { PeerEdits } from './peer-edits.ts'

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { testSeed } from '@apogee/base/testing'
 import { DeleteSubscriptionGroupRequestHeader, RequestCode } from '@apogee/protocol'
-import { REVIVE_GROUP } from '../../pop/revive-log.ts'
+import { REVIVE_GROUP } from '../../offset/applied-fences.ts'
 import { ReplicaPair } from '../testing/replica-pair.ts'
 import type { BrokerNode } from './testing/cluster-world.ts'
 

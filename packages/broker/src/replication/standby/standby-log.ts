@@ -1,15 +1,20 @@
 // A standby's replication, and its decisions when its log is not a prefix of the primary's.
+
+import type { Env } from '@apogee/env'
 import { type HaDeps, HaSlave, type HaSlaveOptions } from '@apogee/ha'
 import { STANDBY_ID_BASE } from '@apogee/protocol'
 import type { LogConflicts } from '../log-conflicts.ts'
 import { countPart } from '../log-part.ts'
+import type { Shortening } from '../shortening/plan-shortening.ts'
 import { discardTables, type LogOwners } from '../shortening/shorten-log.ts'
-import type { SiteDeps } from './site-deps.ts'
 
 /** A primary can lose this much in a power failure or a promotion of its slave. More suggests a restore. */
 const DIVERGED_TAIL_BYTES = 64 << 20
 
-type StandbyLogDeps = LogOwners & Pick<SiteDeps, 'env' | 'restart'>
+interface StandbyLogDeps extends LogOwners {
+  env: Env
+  restart: (shortening?: Shortening) => void
+}
 
 export function standbyReplication(
   options: HaSlaveOptions,
@@ -65,7 +70,7 @@ export function standbyReplication(
 /** Moves the log from `at` on to diverged/. Replication must have stopped. */
 export async function truncateStandby(
   at: number,
-  { restart, store }: Pick<SiteDeps, 'restart' | 'store'>,
+  { restart, store }: Pick<StandbyLogDeps, 'restart' | 'store'>,
 ): Promise<void> {
   const { countedTo, messages } = await countPart(store.replication, at, null)
   const hasMessages = messages > 0 || countedTo < store.replication.appended

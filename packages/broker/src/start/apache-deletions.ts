@@ -4,8 +4,8 @@ import type { ApacheQueues, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { TableRepairs } from '../persist/table-repairs.ts'
-import type { DeletedTopics } from './deleted-topics.ts'
-import type { TopicConfigManager } from './topic-config-manager.ts'
+import type { DeletedTopics } from '../topic/deleted-topics.ts'
+import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 
 interface Owners {
   config: BrokerConfig
