@@ -1,4 +1,4 @@
-import { isMalformed, readInt32 } from '@apogee/base'
+import { type ApogeeError, isMalformed, readInt32 } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   CopyRangeResponseHeader,
@@ -16,6 +16,7 @@ import { acknowledgedRanges } from '../config/acknowledged-losses.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
+import { IDENTITY_WRONG } from '../peers/addressee.ts'
 import { queryMembers } from '../peers/queries.ts'
 import type { RaftMember } from './raft/raft-member.ts'
 import { type ReplicaState, UNNAMED } from './replica-state.ts'
@@ -44,8 +45,8 @@ export interface RecordCopiesDeps {
 }
 
 /**
- * Fetches records from brokers that have the same log: a master and its slaves, or the other members of a Raft
- * group, and then the standbys. Apache's brokers and Apogee's both answer VIEW_MESSAGE_BY_ID with the bytes at an offset of the log.
+ * Fetches records from brokers that have the same log: a master and its slaves, or the other members of a Raft group,
+ * and then the standbys. Apache's brokers and Apogee's both answer VIEW_MESSAGE_BY_ID with the bytes at an offset.
  */
 export class RecordCopies {
   /** The brokerId of each slave by its address for clients, as a NameServer has listed them last. */
@@ -130,14 +131,21 @@ export class RecordCopies {
   }
 
   /** Resolves to null when the broker does not answer, or cannot look for the record now. */
-  async ask(address: string, header: ViewHeader, timeoutMs: number): Promise<Response | null> {
+  ask(address: string, header: ViewHeader, timeoutMs: number): Promise<Response | null> {
+    return this.invoke(address, header, timeoutMs).catch(() => null)
+  }
+
+  private async invoke(
+    address: string,
+    header: ViewHeader,
+    timeoutMs: number,
+  ): Promise<Response | null> {
     if (address === '') return null
     const fields = encodeHeader(ViewMessageRequestHeader, header)
     const request = { code: RequestCode.VIEW_MESSAGE_BY_ID, fields }
-    const answer = await this.deps.replicas.invoke(address, request, timeoutMs).catch(() => null)
+    const answer = await this.deps.replicas.invoke(address, request, timeoutMs)
     const isPutOff =
-      answer?.code === ResponseCode.SERVICE_NOT_AVAILABLE ||
-      answer?.code === ResponseCode.SYSTEM_BUSY
+      answer.code === ResponseCode.SERVICE_NOT_AVAILABLE || answer.code === ResponseCode.SYSTEM_BUSY
     return isPutOff ? null : answer
   }
 
@@ -182,17 +190,21 @@ export class RecordCopies {
     return slaves.filter((address) => this.slaveIds.get(address) !== this.config.values.brokerId)
   }
 
-  /** Resolves to null if the master does not answer. */
+  /** Resolves to null if the master does not answer. A master of another replica set has no copy. */
   private async askMaster(header: ViewHeader): Promise<{ record: Uint8Array | null } | null> {
     const [master = ''] = await this.holders()
-    const answer = await this.ask(master, header, TIMEOUT_MS)
-    return answer && { record: answer.code === ResponseCode.SUCCESS ? answer.body : null }
+    try {
+      const answer = await this.invoke(master, header, TIMEOUT_MS)
+      return answer && { record: answer.code === ResponseCode.SUCCESS ? answer.body : null }
+    } catch (error) {
+      return (error as ApogeeError).code === IDENTITY_WRONG ? { record: null } : null
+    }
   }
 
   /**
    * Whether the logs of this slave and its master agree again at `offset`, where a difference was found. The reason may be
    * that a disk changed the record on one side. So both brokers read it from disk, and a broker that finds its record
-   * damaged replaces it with the copy of the other. Resolves to null if the master does not answer, as during such a repair.
+   * damaged replaces it with the copy of the other. Resolves to null if the master is silent, as during such a repair.
    */
   async agreesAfterRepair(
     store: Pick<MessageStore, 'readRecordAnew'>,
