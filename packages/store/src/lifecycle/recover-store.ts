@@ -94,6 +94,11 @@ export function planOf(
     sidecar: own && { ...own, dispatchedThrough: Math.min(own.dispatchedThrough, controlsFrom) },
     physicMsgTimestamp: checkpoint.physicMsgTimestamp,
     logicsMsgTimestamp: checkpoint.logicsMsgTimestamp,
+    hadCheckpoint:
+      files.fileStarts().length > 1 ||
+      ['apogee.checkpoint', 'apogee.queues'].some((name) =>
+        deps.disk.exists(`${options.root}/${name}`),
+      ),
     hasQueues:
       !lacksTables &&
       !mayLackControls &&
@@ -114,15 +119,8 @@ export function recoverStore(
   parts: StoredParts,
   lostFiles: readonly LogFileDamage[] = [],
 ): Recovered {
-  const { abort, checked, checkpoint, deps, files, index, options, queues, sidecar } = parts
-  checked.load()
-  checkpoint.load()
-  const own = sidecar.load(checkpoint)
-  const last = abort.read()
-  files.expiredBelow = Math.min(own?.files?.expiredBelow ?? 0, files.minOffset)
-  const crashed = last.crashed || own?.logEnd === null
-  if (last.crashed && own === null) warnIfMaybeInUse(parts)
-  logIfIncomplete(parts, own, last.isCopy)
+  const { checked, checkpoint, deps, files, index, options, queues } = parts
+  const { crashed, last, own } = loadLastRun(parts)
   queues.setLogRange(files.minOffset, files.endOffset)
   const { areLoaded, ends, isStale, plan } = loadSums(parts, own, planOf(parts, own, crashed))
   const zeroed = own === null ? [] : findZeroedEnd(parts, own, plan.from)
@@ -188,6 +186,22 @@ export function recoverStore(
     missing,
     ofFiles: below(ofFiles, recovered.end),
   }
+}
+
+function loadLastRun(parts: StoredParts): {
+  own: ApogeeCheckpointValues | null
+  last: ReturnType<StoredParts['abort']['read']>
+  crashed: boolean
+} {
+  const { abort, checked, checkpoint, files, sidecar } = parts
+  checked.load()
+  checkpoint.load()
+  const own = sidecar.load(checkpoint)
+  const last = abort.read()
+  files.expiredBelow = Math.min(own?.files?.expiredBelow ?? 0, files.minOffset)
+  if (last.crashed && own === null) warnIfMaybeInUse(parts)
+  logIfIncomplete(parts, own, last.isCopy)
+  return { own, last, crashed: last.crashed || own?.logEnd === null }
 }
 
 function replayLog(

@@ -11,6 +11,8 @@ interface RecoveryInput {
   /** Times of Apache's checkpoint, ms; 0 when there is none. */
   physicMsgTimestamp: number
   logicsMsgTimestamp: number
+  /** The store is not so new that its first checkpoint may still have been due. */
+  hadCheckpoint?: boolean
   /** Whether there are consume queues that can be used. */
   hasQueues: boolean
   /** The last run did not stop cleanly. */
@@ -31,7 +33,7 @@ export interface RecoveryPlan {
    * known.
    */
   durableTime: number
-  /** No checkpoint says how far the log was synced. */
+  /** The checkpoint that said how far the log was synced is lost. */
   lacksCheckpoint: boolean
   crashed: boolean
 }
@@ -62,7 +64,7 @@ export function planRecovery(files: LogExtent, input: RecoveryInput): RecoveryPl
     whole: from === first,
     durableThrough: from,
     durableTime,
-    lacksCheckpoint: durableTime === 0,
+    lacksCheckpoint: durableTime === 0 && input.hadCheckpoint === true,
     crashed,
   }
 }

@@ -64,7 +64,8 @@ export interface RecoveredLog {
  * - The torn end of the log, if the machine went down and the record lies behind what is known to be on disk. The log
  *   ends there.
  * - Damage, if it lies before that, or if valid records follow and nothing shows that a power failure may have torn it, or
- *   the disk does not give the record back. Damage is reported, skipped and left for repair. It is never cut off, and no record behind it is lost.
+ *   the disk does not give the record back. Damage is reported, skipped and left for repair. It is never cut off, and no
+ *   record behind it is lost.
  */
 export function recoverLog(
   files: LogFiles,
