@@ -14,7 +14,11 @@ export function advanceQueue(queue: ConsumeQueue, offset: number, logOffset = -1
   if (isEmpty && queue.end < start && start < offset) beginAnew(queue, start)
   if (!isEmpty || start < offset) {
     const isHole = logOffset >= 0 && offset - queue.end <= queue.context.options.holeUnitsMax
-    if (isHole) bridge(queue, offset, logOffset - 1)
+    if (isHole) {
+      bridge(queue, offset, logOffset - 1)
+      // Consumers may have committed these offsets before the damage.
+      queue.openedEnd = queue.end
+    }
     queue.nextOffset = Math.max(queue.nextOffset, queue.end)
     return true
   }
