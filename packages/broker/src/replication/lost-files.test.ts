@@ -89,6 +89,9 @@ for (const topology of ['pair', 'Raft group'] as const) {
     await cluster.pass(group === null ? 3000 : 35_000)
     equal((await cluster.send(await master(), 'orders', 'next')).fields.get('queueOffset'), '30')
     await cluster.pass(3000)
+    for (const node of nodes) await node.stop()
+    for (const node of nodes) await node.start()
+    await cluster.pass(35_000)
     for (const node of nodes) {
       deepEqual(await cluster.texts(node, 'orders', 30), ['next'])
       deepEqual(node.services.store.damageReport.open, [])

@@ -49,6 +49,7 @@ export class LogCheck {
         if (next === at) return at
         const seam = this.deps.last.own?.files?.start ?? 0
         if (next >= seam && isSeam(log, at, seam)) next = seam
+        else if (next <= (this.deps.last.own?.files?.emptiedBelow ?? 0)) ranges.addHole(at, next)
         else ranges.add(at, next)
       }
       at = next

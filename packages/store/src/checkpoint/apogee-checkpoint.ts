@@ -51,6 +51,8 @@ export interface ApogeeCheckpointValues {
     readonly size: number
     readonly isExpiring?: true
     readonly expiredBelow?: number
+    /** See DamageReport. */
+    readonly emptiedBelow?: number
   }
 }
 

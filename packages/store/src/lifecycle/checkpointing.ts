@@ -162,6 +162,7 @@ export class Checkpointing {
   private valuesAt(logEnd: number | null): ApogeeCheckpointValues {
     const { log } = this
     const { files, index, sumsFile } = this.stored
+    const { emptiedBelow } = this.stored.damage
     return {
       dispatchedThrough: this.dispatchedThrough(),
       flushedThrough: logEnd === null ? this.flushedThrough() : log.flushed,
@@ -175,6 +176,7 @@ export class Checkpointing {
         size: files.fileSize,
         ...(files.isExpiring && { isExpiring: true }),
         ...(files.expiredBelow > 0 && { expiredBelow: files.expiredBelow }),
+        ...(emptiedBelow > files.minOffset && { emptiedBelow }),
       },
     }
   }

@@ -3,12 +3,16 @@ import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { checkFileSize } from '../consume-queue/check-file-size.ts'
 import type { QueueSums } from '../consume-queue/queue-sums.ts'
 import { type SavedStart, SavedStarts, savedStartOf } from '../consume-queue/saved-starts.ts'
+import { hasQueueFiles } from '../recovery/absent-log.ts'
 import type { RecoveryPlan } from '../recovery/plan-recovery.ts'
 import type { RecoveredLog } from '../recovery/recover-log.ts'
 import { endsDifferently, hasReturnedFiles } from './stale-files.ts'
 import { hasReplicas, type StoredParts } from './store-parts.ts'
 
-type QueueEnd = Pick<QueueSums, 'end' | 'lastPlace'> & SavedStart
+interface QueueEnd extends Pick<QueueSums, 'end' | 'lastPlace'>, SavedStart {
+  /** Its files were deleted and its records have expired, so it begins again at its end. */
+  readonly isGone: boolean
+}
 
 interface LoadedSums {
   /** The given plan, or one that rebuilds all queues. */
@@ -37,11 +41,15 @@ export function loadSums(
   for (const sums of mayBeDeleted ? queues.sums.all() : []) {
     if (deps.disk.list(`${folder}/${sums.topic}`).length === 0) queues.sums.remove(sums)
   }
+  const hasNoFiles = planned.whole && !hasQueueFiles(deps.disk, options.root)
   const ends = Array.from(queues.sums.all(), (sums) => {
     const { end, lastPlace, queueId, topic } = sums
     const start = savedStartOf(queues.sums, sums, files.minOffset)
-    return { end, lastPlace, queueId, start, topic }
+    const isGone = hasNoFiles && sums.placeMax < files.minOffset
+    return { end, isGone, lastPlace, queueId, start, topic }
   })
+  for (const { isGone, queueId, topic } of ends)
+    if (isGone) queues.sums.remove(queues.sums.get(topic, queueId)!)
   if (hasReplicas(options, deps)) queues.setSavedStarts(new SavedStarts(ends))
   const isStale =
     state === 'unrelated' ||
@@ -74,10 +82,10 @@ export function keepEnds(
   ends: readonly QueueEnd[],
   recovered: RecoveredLog,
 ): void {
-  for (const { end, lastPlace, queueId, topic } of ends) {
+  for (const { end, isGone, lastPlace, queueId, topic } of ends) {
     if (lastPlace >= recovered.end) sumsFile.continuesSeries = false
     const isDamaged = recovered.damaged.some(({ from, to }) => from <= lastPlace && lastPlace < to)
-    if (isDamaged && queues.queueOfRecord(topic, queueId, lastPlace) !== null)
+    if ((isDamaged || isGone) && queues.queueOfRecord(topic, queueId, lastPlace) !== null)
       queues.advance(topic, queueId, end, lastPlace + 1)
   }
   queues.setSavedStarts(null)

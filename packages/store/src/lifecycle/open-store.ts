@@ -32,11 +32,12 @@ export function openStore(
     const facts = readStoreFacts(disk, options)
     const { absent, lostFiles } = prepareFiles(facts, roleOf(options, deps), deps)
     const wasEmptied = facts.files.length === 0 && !facts.hasQueuesBeyondLog
-    if (wasEmptied) damage.emptiedBelow = lostFiles.at(-1)?.to ?? 0
+    damage.emptiedBelow = (wasEmptied ? lostFiles.at(-1)?.to : facts.own?.files?.emptiedBelow) ?? 0
     const stored = createStoredParts(options, deps, lock, damage)
     stored.queues.setDeletedTopics(deletedTopics)
     for (const { flaw, start } of lostFiles) if (flaw === 'missing') stored.files.recreated(start)
     const recovered = recoverStore(stored, lostFiles)
+    if (wasEmptied) stored.index.damagedAtLoad = []
     const { crashed, damaged, end, endDoubtful, endMissing, from, isOlder, records } = recovered
     const tookMs = Math.round(clock.monotonicMs() - startedMs)
     const report = {
