@@ -84,7 +84,7 @@ test('a slave that has more than its master stops by itself, is cut, keeps the t
   ok(event !== undefined)
   deepEqual([event['at'], event['end'], event['bytes']], [at, end, end - at])
   const keep = String(event['keep'])
-  match(keep, new RegExp(`^/store/diverged/${at}-\\d+\\.log$`))
+  match(keep, new RegExp(`^/store/diverged/${at}-\\d+-kept\\.log$`))
   const { disk } = pair.cluster.world.host(SLAVE_HOST)
   const records = decodeRecords(Buffer.from(disk.contents().get(keep)!))
   ok(Array.isArray(records))

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { removeTree } from '@apogee/store'
 import { textsOf } from '../testing/requests.ts'
@@ -74,23 +74,27 @@ test('a master that restarts before the repair waits for it again', async () => 
   const pair = await damagedPair(['first'], 'stop')
   const { master, slave } = pair
   await slave.stop()
-  await master.start()
-  await master.stop()
+  await rejects(master.start(), { code: 'STORE_REPAIR_PENDING' })
   await slave.start()
   await pair.masterReturns()
   await assertQueueIsWhole(pair)
   await pair.stop()
 })
 
-test('a master without queue checksums serves after haTakeBackTimeout if its slave stays down', async () => {
+test('a master without queue checksums starts without its slave only if the loss is acknowledged', async () => {
   const pair = await damagedPair(['first'], 'stop')
   const { cluster, master, slave } = pair
   await slave.stop()
   const startedMs = pair.nowMs
-  await pair.masterReturns()
+  const refusal = await master.start().then(
+    () => '',
+    ({ message }: Error) => message,
+  )
   const waitedMs = pair.nowMs - startedMs
-  ok(waitedMs >= 30_000 && waitedMs < 40_000, `the start took ${waitedMs} ms`)
+  ok(waitedMs >= 30_000 && waitedMs < 70_000, `the start took ${waitedMs} ms`)
 
+  master.values.acknowledgedLosses = /acknowledgedLosses=(\S+)/.exec(refusal)![1]!
+  await pair.masterReturns()
   await slave.start()
   await cluster.until(() => !master.services.store.lacksRecords)
   await assertQueueIsWhole(pair)

@@ -103,12 +103,13 @@ for (const language of ['CPP', 'GO'] as const) {
 }
 
 test('a stopping follower answers the requests of its connections before it closes them', async () => {
-  const { ask, begin, cluster, followers } = await portScene(SEED + 5).then((scene) => ({
+  const { ask, begin, cluster, followers, leader } = await portScene(SEED + 5).then((scene) => ({
     ...scene,
     ...scene.connect(scene.followers[0], { language: LanguageCode.GO }),
   }))
   await ask(sendRequest({}, 'a'))
   const pending = Promise.all([begin(sendRequest({}, 'b')), begin(LONG_POLL)])
+  await cluster.until(() => leader.services.longPolling.size > 0)
   await followers[0].stop()
   deepEqual(
     (await cluster.settle(pending)).map(({ code }) => code),
