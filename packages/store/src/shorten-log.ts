@@ -1,5 +1,5 @@
-// The only code that removes records from the files of the commit log; see shorten-log.test.ts. Its callers state why, and
-// it keeps the bytes unless they have expired, are lost already, or were never acknowledged.
+// The only code that removes records from the files of the commit log, as scripts/log-shortening.test.ts checks. Its
+// callers state why, and it keeps the bytes unless they have expired, are lost already, or were never acknowledged.
 import { assert, unreachable } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
 import type { CommitLog } from './commit-log/commit-log.ts'
@@ -42,7 +42,7 @@ export type Cut =
   /** The store is closed, and its owner has saved what it must keep. With null, all files are removed. */
   | { readonly cause: 'given_up'; readonly at: number | null }
 
-/** Returns whether it has changed the files, and whether it has saved valid records. Throws STORE_CORRUPT or a DiskError. */
+/** Returns whether it has changed the files, and whether it has saved records. Throws STORE_CORRUPT or a DiskError. */
 export function shortenLog(log: ShortenedLog, cut: Cut): { isChanged: boolean; hasSaved: boolean } {
   const { deps, files } = log
   switch (cut.cause) {

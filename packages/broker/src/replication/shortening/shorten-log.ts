@@ -1,4 +1,4 @@
-// The only code by which a broker gives up a part of its log for another broker's; see shorten-log.test.ts of the store.
+// The only code by which a broker gives up a part of its log for another broker's; see scripts/log-shortening.test.ts.
 import { ApogeeError, assert, type Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { isSystemGroup } from '@apogee/protocol'
