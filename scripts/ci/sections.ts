@@ -25,13 +25,15 @@ export function sectionsOf(run: Run, exploreMinutes: number): Section[] {
   })
   if (run === 'timing' || run === 'compatibility') return sections
   if (run === 'explore') return [newSeeds(exploreMinutes), ...sections]
-  return [npmSection('check', ['run', 'check']), ...sections]
+  const check = npmSection('check', ['run', 'check'])
+  return run === 'gate' ? [check, ...sections] : [check, histories(), ...sections]
 }
 
 /** Keeps the static checks, the sections of the affected suites, and the new seeds if the simulators are affected. */
 export function affectedSections(all: readonly Section[], suites: ReadonlySet<string>): Section[] {
   return all.filter(({ name }) => {
-    return name === 'check' || suites.has(name === 'new-seeds' ? 'simulator' : name)
+    const isSimulated = name === 'new-seeds' || name === 'histories'
+    return name === 'check' || suites.has(isSimulated ? 'simulator' : name)
   })
 }
 
@@ -69,6 +71,12 @@ function suiteSection(suite: Suite, run: Run): Section {
     isExclusive: suite.isExclusive === true,
     startsServers: suite.kind === 'e2e',
   }
+}
+
+/** The history explorer at its full depth. */
+function histories(): Section {
+  const section = npmSection('histories', ['run', 'histories'])
+  return { ...section, limitMinutes: BACKGROUND_LIMIT_MINUTES, isBackground: true }
 }
 
 function newSeeds(minutes: number): Section {

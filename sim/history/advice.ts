@@ -207,6 +207,13 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
     },
   ],
   [/a restart of the broker clears this finding|missing changes, and restart the broker/, restart],
+  [
+    /If it keeps logging replica_stuck/,
+    async (history, finding) => {
+      if (!history.scene.events.delete('replica_stuck')) return
+      await history.byOperator(() => startEmpty(history, finding))
+    },
+  ],
   [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
 ]
 

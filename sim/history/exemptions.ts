@@ -27,6 +27,12 @@ const EXEMPTIONS: readonly Exemption[] = [
       'The offset was only in a table that is lost or was not saved yet, or it counted messages that are gone.',
     applies: ({ ledger }) => ledger.has('rollback', 'failover', 'kill', 'forgotten', 'gap'),
   },
+  {
+    allows: 'a consumer has skipped messages',
+    reason:
+      'The group first read while the log was missing. Its client chose where to start, and the first offset was then also the last.',
+    applies: ({ ledger }, { consumer }) => consumer === 'late' && ledger.has('unmounted'),
+  },
 ]
 
 export function isExempt(violation: Violation, scene: Scene): boolean {

@@ -92,7 +92,7 @@ async function* inOrder(
   for (const script of plans) {
     const job: Job = { simulator: 'history', seed: script.seed, script, knownStates: [...known] }
     running.push(pool.run(job).then((result) => [script, result]))
-    if (running.length >= 2 * pool.size) yield await running.shift()!
+    if (running.length >= 2 * pool.size - 1) yield await running.shift()!
   }
   for (const one of running) yield await one
 }

@@ -2,6 +2,7 @@ import { breachOf, countKinds, type Outcome } from '../outcome.ts'
 import { History } from './history.ts'
 import { preparedStates } from './layouts.ts'
 import type { Plan } from './plan.ts'
+import { finish, perform, possibleSteps } from './play.ts'
 import { Scene } from './scene.ts'
 import { stepsOf } from './steps.ts'
 
@@ -23,12 +24,12 @@ export async function runPlan(
   const reached: { reached?: Reached } = {}
   const play = async (): Promise<void> => {
     await history.start()
-    for (const text of preparedStates(plan.layout).get(plan.from)!) await history.perform(text)
+    for (const text of preparedStates(plan.layout).get(plan.from)!) await perform(history, text)
     for (const text of plan.steps)
-      if (await history.perform(text)) kinds.push(stepsOf(plan.layout).get(text)!.kind)
-    const { possibleSteps, state } = history
-    reached.reached = { possibleSteps, state }
-    if (!knownStates.includes(state)) await history.finish()
+      if (await perform(history, text)) kinds.push(stepsOf(plan.layout).get(text)!.kind)
+    const { state } = history
+    reached.reached = { possibleSteps: possibleSteps(history), state }
+    if (!knownStates.includes(state)) await finish(history)
   }
   scene.trace.onLine = onLine ?? null
   const breach = await breachOf(scene, play())

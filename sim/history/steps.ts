@@ -11,17 +11,9 @@ import {
   nameServerOf,
   topologyOf,
 } from './layouts.ts'
+import type { Step } from './step.ts'
 import { storeSteps } from './store-steps.ts'
 import { ROOT } from './volume.ts'
-
-export interface Step {
-  readonly text: string
-  /** Sampled histories draw a few kinds, and then steps of these kinds. */
-  readonly kind: string
-  /** A step that is not possible is left out. */
-  readonly isPossible?: (history: History) => boolean
-  readonly perform: (history: History) => Promise<unknown> | void
-}
 
 const HOUR_MS = 3_600_000
 const catalogues = new Map<Layout, ReadonlyMap<string, Step>>()
@@ -104,7 +96,7 @@ const CLUSTER_STEPS: readonly Step[] = [
       scene.ledger.note('early retention')
       await setHours('1')
       scene.world.clock.jumpWall(2 * HOUR_MS)
-      scene.masterOf('broker-a')?.services!.store.deleteExpiredNow()
+      scene.masterOf('broker-a')?.services?.store.deleteExpiredNow()
       await scene.sleep(3000)
       await setHours('72')
     },

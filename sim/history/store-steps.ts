@@ -5,7 +5,7 @@ import type { History } from './history.ts'
 import { isGroup, isPair, type Layout, machinesOf } from './layouts.ts'
 import type { Circumstance } from './ledger.ts'
 import type { Server } from './server.ts'
-import type { Step } from './steps.ts'
+import type { Step } from './step.ts'
 import { ROOT, type StoredMessage, Volume } from './volume.ts'
 
 const LOG = `${ROOT}/commitlog`
@@ -97,7 +97,7 @@ const VOLUME_CHANGES: readonly Change[] = [
   {
     text: 'unmount the log of %',
     kind: 'mount',
-    circumstances: ['fault', 'gap'],
+    circumstances: ['fault', 'gap', 'unmounted'],
     isPossible: (server) => isMounted(server) && hasLog(server),
     apply(server) {
       server.volume.move(LOG, ASIDE)

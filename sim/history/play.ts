@@ -1,0 +1,101 @@
+// Performs the steps of one history, brings all servers back, and asks the oracle.
+import { demand } from '@apogee/base/testing/breach'
+import { doctor, followAdvice, followOfflineAdvice } from './advice.ts'
+import { Client } from './applications.ts'
+import type { History } from './history.ts'
+import { TOPICS } from './ledger.ts'
+import { stepsOf } from './steps.ts'
+import { mount } from './store-steps.ts'
+
+/** The operator follows advice, or waits, at most this often. */
+const ADVICE_ROUNDS = 24
+
+/** The texts of the steps that are possible now. */
+export function possibleSteps(history: History): string[] {
+  const steps = [...stepsOf(history.scene.layout).values()]
+  return steps.filter(({ isPossible }) => isPossible?.(history) ?? true).map(({ text }) => text)
+}
+
+/** Resolves to false if the step is not possible. */
+export async function perform(history: History, text: string): Promise<boolean> {
+  const { oracle, scene } = history
+  const step = stepsOf(scene.layout).get(text)
+  demand(step !== undefined, 'script: there is no such step', text)
+  if (step.isPossible?.(history) === false) return false
+  scene.trace.add('STEP', text)
+  await step.perform(history)
+  await scene.calm()
+  await history.consumer('prompt').consume(false)
+  oracle.checkConservation()
+  // A later restart may clear the finding.
+  if (oracle.awaitsReport) oracle.checkFindings(await doctor(history))
+  return true
+}
+
+/** Repairs the cluster as its operator would, and checks all rules. */
+export async function finish(history: History): Promise<void> {
+  const { consumers, oracle, producer, scene } = history
+  await history.consumer('late').consume(false)
+  scene.trace.add('STEP', 'the operator brings everything back')
+  scene.heal()
+  for (const server of scene.servers.filter(({ unmounted }) => unmounted !== null))
+    await scene.whileStopped(server, () => history.byOperator(() => mount(server)))
+  for (const server of scene.servers) if (server.refusal === null) server.resume()
+  await followAllAdvice(history)
+  for (const name of scene.brokerNames) {
+    const accepting = []
+    for (const server of scene.brokers.filter(({ brokerName }) => brokerName === name)) {
+      // A follower forwards sends to its leader.
+      const isFollower = server.services?.ha.raft != null && !server.isMaster
+      if (!isFollower && (await producer.send(server, server.isMaster ? undefined : 1)))
+        accepting.push(server.name)
+    }
+    if (accepting.length !== 1)
+      oracle.violate(
+        { rule: 'one-writer', text: 'sends are accepted by' },
+        accepting.join() || 'nobody',
+      )
+  }
+  await (scene.ledger.has('fault') ? scene.scrub() : scene.calm())
+  await followAllAdvice(history, false)
+  const served = await readAll(history)
+  oracle.checkServed(served)
+  for (const consumer of consumers) {
+    const isAtEnd = (await consumer.consume(true)) || (await consumer.consume(true))
+    demand(isAtEnd, 'stuck: a consumer does not reach the end of its queues', consumer.kind)
+    oracle.checkConsumer(consumer, served)
+  }
+  if (scene.ledger.has('fault', 'rollback')) return
+  await scene.stop(...scene.servers)
+  for (const server of scene.brokers) await followOfflineAdvice(history, server)
+}
+
+/** Rule 5. */
+async function followAllAdvice(history: History, hasChanged = true): Promise<void> {
+  const { oracle, scene } = history
+  for (let round = 0; ; round++) {
+    if (hasChanged || round > 0) await scene.calm()
+    oracle.checkConservation()
+    const [master] = scene.servers.filter(({ isMaster }) => isMaster)
+    if (master !== undefined && scene.at(scene.primary).every(({ isMaster }) => !isMaster))
+      scene.primary = master.site
+    const findings = await followAdvice(history, round > 0)
+    if (findings?.length === 0) return
+    if (round < ADVICE_ROUNDS) continue
+    const refusal = scene.servers.find((one) => one.refusal !== null)?.refusal?.message
+    return oracle.violate(
+      { rule: 'advice', text: 'a finding does not end' },
+      findings?.[0]?.text ?? `${refusal}`,
+    )
+  }
+}
+
+async function readAll({ scene }: History): Promise<Set<string>> {
+  const reader = new Client(scene, '10.9.0.2')
+  const served = new Set<string>()
+  for (const master of scene.brokerNames.flatMap((name) => scene.masterOf(name) ?? [])) {
+    for (const topic of TOPICS)
+      await reader.read(master, 0, () => ({ consumerGroup: 'TOOLS_CONSUMER', topic }), served)
+  }
+  return served
+}

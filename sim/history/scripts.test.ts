@@ -1,0 +1,69 @@
+// Histories that have lost or skipped messages. The explorer prints a failure in this form.
+import { deepEqual, equal } from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import type { Layout } from './layouts.ts'
+import type { Plan } from './plan.ts'
+import { runPlan } from './run.ts'
+
+function history(
+  layout: Layout,
+  from: string,
+  steps: readonly string[],
+  options: Partial<Pick<Plan, 'keepsMaster' | 'seed'>> = {},
+): void {
+  test(`${layout}, ${from}: ${steps.join('; ')}`, async () => {
+    const performed: string[] = []
+    const plan = { seed: 1, keepsMaster: true, layout, from, steps, ...options }
+    const { breach } = await runPlan(plan, (line) => {
+      performed.push(...(/ STEP (.*)/.exec(line)?.slice(1) ?? []))
+    })
+    equal(breach, null)
+    deepEqual(performed.slice(-steps.length - 1, -1), steps, 'every step must be possible')
+  })
+}
+
+describe('a replica keeps the messages that its master has lost', () => {
+  history('single+standby', 'filled', ['delete commitlog of a0', 'send'])
+  history('single+standby', 'filled', ['give a0 an empty volume'])
+  history('single+standby', 'filled', ['delete the middle log file of a0'])
+  history('async', 'alone', ['delete commitlog of a0', 'send'])
+  history('async', 'alone', ['restore the backup on a0', 'send'], { keepsMaster: false })
+})
+
+describe('damage hides no valid record', () => {
+  history('single', 'filled', [
+    'flip a bit in the first message of a0',
+    'delete consumequeue, checkpoint, abort of a0',
+  ])
+  history('async', 'promoted', ['flip a bit in the middle message of a1', 'wait for 11 minutes'])
+  history('async', 'degraded', [
+    'flip a bit in the first message of a0',
+    'delete apogee.queues of a0',
+  ])
+  history('async', 'degraded', [
+    'flip a bit in the last message of a0',
+    'delete checkpoint of a0',
+    'send',
+  ])
+})
+
+describe('a switch back after a disaster skips nothing', () => {
+  history('single+standby', 'after a disaster', ['start a0', 'switch to a'])
+  history('raft+standby', 'after a disaster', ['start site a', 'switch to a'])
+  history('raft+standby', 'after a disaster', ['start a0', 'switch to a'])
+  history('raft+standby', 'after a disaster', ['start a0', 'start a1', 'switch to a'])
+})
+
+describe('offsets and deletions stay', () => {
+  history('single', 'filled', ['unmount the log of a0', 'consume', 'check the store of a0'])
+  history('async', 'degraded', ['consume', 'zero config/consumerOffset.json of a0'])
+  history('single', 'filled', ['delete the topic on Apache'])
+  history('single', 'aged', ['delete lock of a0'])
+})
+
+describe('an intact or emptied store is not reported', () => {
+  history('async', 'filled', ['run on Apache', 'run on Apache'])
+  history('single', 'filled', ['empty the test cluster'])
+  history('single+standby', 'filled', ['empty the test cluster', 'restart all'])
+  history('raft', 'filled', ['empty the test cluster', 'restart all'])
+})
