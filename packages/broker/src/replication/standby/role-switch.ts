@@ -89,8 +89,11 @@ export class RoleSwitch {
     // Another cluster can have the same names, and may have got a known address.
     const isForeign = note.replicaSetId !== identity.replicaSetId && store.hasQueuedMessages
     if (isForeign && change.epoch !== undefined) return
-    const save = (): Promise<void> => this.save((state) => changeFor(state, note, isSameSite) ?? {})
-    if ((change.role ?? siteFile.state.role) === siteFile.state.role) {
+    const { role } = siteFile.state
+    // If another note changes the role first, this one must wait for the restart, which fits the log to that role.
+    const save = (): Promise<void> =>
+      this.save((state) => (state.role === role && changeFor(state, note, isSameSite)) || {})
+    if ((change.role ?? role) === role) {
       await save()
       if (this.parts.standby === null) this.parts.writes.apply()
     } else if (change.role === 'standby') await this.demote(note, save)
