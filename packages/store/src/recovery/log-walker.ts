@@ -103,6 +103,14 @@ export class LogWalker {
     return this.goesOnAt(end) ? end : -1
   }
 
+  /** Returns where the invalid record at `at` ends, if its head is valid and nothing follows it; −1 otherwise. */
+  endOfLast(): number {
+    const { at, files } = this
+    if (!['damaged_body', 'damaged_field'].includes(this.judge(at))) return -1
+    const end = at + this.view.totalSize
+    return end < files.startOf(at) + files.fileSize && this.isBlankSpace(end) ? end : -1
+  }
+
   /**
    * Returns where the record or the blank end of a file at `at` ends, if a replica can copy it; −1 otherwise. A replica
    * notices a damaged body, but takes any other damage for a stale trailer.
@@ -126,10 +134,10 @@ export class LogWalker {
   }
 
   /** Whether nothing was ever written at `at`. */
-  isBlankSpace(): boolean {
-    const fileEnd = this.files.startOf(this.at) + this.files.fileSize
-    this.window(this.at, Math.min(HEAD_SIZE, fileEnd - this.at))
-    const start = this.at - this.windowStart
+  isBlankSpace(at: number = this.at): boolean {
+    const fileEnd = this.files.startOf(at) + this.files.fileSize
+    this.window(at, Math.min(HEAD_SIZE, fileEnd - at))
+    const start = at - this.windowStart
     const head = this.buffer.subarray(start, Math.min(start + HEAD_SIZE, this.windowLength))
     return head.every((byte) => byte === 0)
   }

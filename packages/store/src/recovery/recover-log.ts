@@ -163,7 +163,11 @@ function findDamageEnd(
   // Zeros at the end of a closed log are its end, even if files of a later state of the store follow.
   const mayBeTorn = crashed || walker.isBlankSpace()
   const next = lacksCheckpoint || !mayBeTorn ? nextRecord(walker, files) : -1
-  if (next >= 0 || durableTime === 0) return next
+  if (next >= 0) return next
+  // No crash has torn the last record of a closed log. Apache's broker leaves torn ones behind the checkpoint's time.
+  const last =
+    !crashed && (lacksCheckpoint || lastStoreTimestamp < durableTime) ? walker.endOfLast() : -1
+  if (last >= 0 || durableTime === 0) return last
   // Once the checkpoint's time is reached, only records of the same millisecond can be missing. The rest of the file, and
   // the next one that Apache's broker has preallocated, are up to 2 GiB of zeros.
   const limit = lastStoreTimestamp >= durableTime ? walker.at + SEARCH_BYTES : files.endOffset
