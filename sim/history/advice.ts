@@ -211,6 +211,7 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
     /If it keeps logging replica_stuck/,
     async (history, finding) => {
       if (!history.scene.events.delete('replica_stuck')) return
+      history.scene.ledger.note('rollback')
       await history.byOperator(() => startEmpty(history, finding))
     },
   ],

@@ -18,14 +18,15 @@ const NO_OFFSETS = '{"offsetTable":{}}'
  * the same queues are redelivered. Call it before the master's services start. Rejects if a table cannot be read or saved.
  */
 export async function rewindProgress(
-  { files, offsets, schedule, store, timers, topics }: BaseServices,
+  { files, logBreaks, offsets, schedule, store, timers, topics }: BaseServices,
   range: LogRange,
-  { consumerOffset = NO_OFFSETS, delayOffset = NO_OFFSETS, timerProgress = '{}' }: SavedProgress,
+  saved: SavedProgress,
   log: Logger,
 ): Promise<void> {
-  /** Returns the first offset from `saved` on whose record is in the range, or Infinity. */
-  const firstSkipped = (topic: string, queueId: number, saved: number): number => {
-    const from = Math.max(saved, store.minOffset(topic, queueId))
+  const { consumerOffset = NO_OFFSETS, delayOffset = NO_OFFSETS, timerProgress = '{}' } = saved
+  /** Returns the first offset from `start` on whose record is in the range, or Infinity. */
+  const firstSkipped = (topic: string, queueId: number, start: number): number => {
+    const from = Math.max(start, store.minOffset(topic, queueId))
     const first = from + entriesBelow(store, { topic, queueId, from }, range.from)
     return store.positionOf(topic, queueId, first) < range.to ? first : Number.POSITIVE_INFINITY
   }
@@ -37,13 +38,18 @@ export async function rewindProgress(
     const lag = isReviveTopic(topic) ? 1 : 0
     for (const [queueId, now] of Array.from(queues.entries())) {
       // A group that had no offset yet may have chosen to start at the end.
-      const saved = committed.get(`${topic}@${group}`)?.get(queueId) ?? (isSystem ? -lag : now)
-      const first = saved < now ? firstSkipped(topic, queueId, saved + lag) - lag : now
+      const then = committed.get(`${topic}@${group}`)?.get(queueId) ?? (isSystem ? -lag : now)
+      const first = then < now ? firstSkipped(topic, queueId, then + lag) - lag : now
       if (first >= now) continue
       if (first < 0) queues.delete(queueId)
       else if (isSystem) offsets.commitOffset(group, topic, queueId, first)
       else offsets.assignResetOffset(topic, group, queueId, first)
     }
+  }
+
+  for (const [topic, queueId, offset] of saved.broadcasts) {
+    const first = firstSkipped(topic, queueId, offset)
+    if (Number.isFinite(first)) logBreaks.rewindTo(store.positionOf(topic, queueId, first))
   }
 
   const delays = decodeTable(DelayOffsetSerializeWrapper, delayOffset).offsetTable
@@ -58,7 +64,7 @@ export async function rewindProgress(
   if (Number.isFinite(firstSkipped(SystemTopic.TIMER, 0, before.from)))
     timers.progress.load(timerProgress)
 
-  for (const file of [files.offsets, files.schedule, files.timers]) {
+  for (const file of [files.offsets, files.schedule, files.timers, files.logBreaks]) {
     file.changed()
     const error = await file.saveSoon()
     if (error !== null) throw error

@@ -1,7 +1,8 @@
 // While a single master runs without some of its commit log files, consumers, timers, delay levels and transactions skip
 // their messages. config/missingLog.json keeps the progress from before that, which is restored if the files return:
 //
-//   {"ranges":[{"from":0,"to":1073741824}],"tables":{"consumerOffset":"<text>","delayOffset":…,"timerProgress":…}}
+//   {"ranges":[{"from":0,"to":1073741824}],"tables":{"consumerOffset":"<text>","delayOffset":…,"timerProgress":…},
+//    "broadcasts":[["orders",0,6]]}
 
 import type { Logger } from '@apogee/base'
 import { applyNow, type Disk } from '@apogee/env'
@@ -15,7 +16,13 @@ export interface LogRange {
   readonly from: number
   readonly to: number
 }
-export type SavedProgress = Partial<Record<(typeof TABLES)[number], string>>
+type QueuePosition = readonly [topic: string, queueId: number, offset: number]
+type SavedTables = Partial<Record<(typeof TABLES)[number], string>>
+
+export interface SavedProgress extends SavedTables {
+  /** For each queue, the lowest offset from which a broadcast consumer may have skipped. They commit no offsets. */
+  readonly broadcasts: readonly QueuePosition[]
+}
 
 /** Its methods log their errors, because a broker must also start on a full disk. */
 export class MissingLog {
@@ -23,12 +30,29 @@ export class MissingLog {
   private readonly path: string
   private readonly deps: { disk: Disk; log: Logger }
   private ranges: readonly LogRange[] = []
+  private readonly broadcasts = new Map<string, QueuePosition>()
 
   constructor(root: string, deps: MissingLog['deps']) {
     this.folder = `${root}/config`
     this.path = `${this.folder}/missingLog.json`
     this.deps = deps
-    this.attempt(() => (this.ranges = this.read().ranges.filter(({ from, to }) => from < to)))
+    this.attempt(() => {
+      const { broadcasts = [], ranges } = this.read()
+      this.ranges = ranges.filter(({ from, to }) => from < to)
+      for (const one of broadcasts) this.broadcasts.set(`${one[1]} ${one[0]}`, one)
+    })
+  }
+
+  get isEmpty(): boolean {
+    return this.ranges.length === 0
+  }
+
+  /** Records that a broadcast consumer is moved on from `offset`. */
+  broadcastSkips(topic: string, queueId: number, offset: number): void {
+    const key = `${queueId} ${topic}`
+    if (this.isEmpty || offset >= (this.broadcasts.get(key)?.[2] ?? Infinity)) return
+    this.broadcasts.set(key, [topic, queueId, offset])
+    this.save(this.ranges)
   }
 
   /** Returns where the log would start if its files returned. Records of deletions are needed from there on. */
@@ -71,7 +95,8 @@ export class MissingLog {
       try {
         const piece = await store.readPiece(from, range.to)
         if (piece.from !== from || piece.bytes.length === 0) continue
-        await rewind({ from, to: range.to }, this.read().tables)
+        const broadcasts = [...this.broadcasts.values()]
+        await rewind({ from, to: range.to }, { ...this.read().tables, broadcasts })
         const rest = range.from < from ? [{ from: range.from, to: from }] : []
         this.save(this.ranges.flatMap((one) => (one === range ? rest : one)))
       } catch (error) {
@@ -80,7 +105,7 @@ export class MissingLog {
     }
   }
 
-  private read(): { ranges: LogRange[]; tables: SavedProgress } {
+  private read(): { ranges: LogRange[]; tables: SavedTables; broadcasts?: QueuePosition[] } {
     const text = this.textOf(this.path) ?? '{"ranges":[],"tables":{}}'
     return JSON.parse(text) as ReturnType<MissingLog['read']>
   }
@@ -89,7 +114,9 @@ export class MissingLog {
     const { folder, path } = this
     this.attempt(() => {
       const tables = this.ranges.length > 0 ? this.read().tables : this.currentTables()
-      const chunks = [Buffer.from(JSON.stringify({ ranges, tables }))]
+      if (ranges.length === 0) this.broadcasts.clear()
+      const broadcasts = [...this.broadcasts.values()]
+      const chunks = [Buffer.from(JSON.stringify({ ranges, tables, broadcasts }))]
       const replacement = [
         { kind: 'replace', path: `${path}.tmp`, chunks },
         { kind: 'rename', path: `${path}.tmp`, to: path },
@@ -100,8 +127,8 @@ export class MissingLog {
     })
   }
 
-  private currentTables(): SavedProgress {
-    const tables: SavedProgress = {}
+  private currentTables(): SavedTables {
+    const tables: SavedTables = {}
     for (const name of TABLES) {
       const path = `${this.folder}/${name}.json`
       const text = this.textOf(path) ?? this.textOf(`${path}.bak`)

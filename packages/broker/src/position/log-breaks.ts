@@ -69,6 +69,18 @@ export class LogBreaks implements PersistedTable {
     this.onChange()
   }
 
+  /** Makes this start of a master count as a loss from `position` on, for the consumers that keep their own offsets. */
+  rewindTo(position: number): void {
+    const { current } = this
+    if (current === null || position >= current.position) return
+    const lowered = { ...current, position, kind: 'loss' } as const
+    this.all = this.all.map((one) =>
+      one === current ? lowered : { ...one, position: Math.min(one.position, position) },
+    )
+    this.current = lowered
+    this.onChange()
+  }
+
   /** The losses, as a master tells them to its replicas. */
   get losses(): HaLoss[] {
     const losses = this.all.filter(({ kind }) => kind === 'loss')

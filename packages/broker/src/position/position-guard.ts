@@ -16,6 +16,7 @@ import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { Role } from '../config/role.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { MissingLog } from '../persist/missing-log.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { FirstPulls } from './first-pulls.ts'
 import { type LogBreak, type LogBreaks, QueueReader } from './log-breaks.ts'
@@ -41,6 +42,7 @@ export interface PositionGuardDeps {
   deleted: DeletedTopics
   logBreaks: LogBreaks
   lookups: OffsetLookups
+  missingLog: Pick<MissingLog, 'broadcastSkips' | 'isEmpty'>
   firstPulls: FirstPulls
   replicas: Pick<RemotingClient, 'invoke'>
   role: Role
@@ -298,9 +300,14 @@ export class PositionGuard {
   served(group: string, topic: string, queueId: number, offset: number, next: number): void {
     const reader = this.readerOf(group, topic, queueId)
     if (reader === null) return
+    const { consumers, missingLog, store } = this.deps
+    if (!missingLog.isEmpty && next > offset && consumers.get(group)?.isBroadcasting === true) {
+      const maySkip = store.lacksRecords || offset < store.minOffset(topic, queueId)
+      if (maySkip) missingLog.broadcastSkips(topic, queueId, offset)
+    }
     if (offset > reader.to) {
       // A replica that is behind lets the consumer wait beyond its end, which says nothing about the position.
-      if (next > this.deps.store.maxOffset(topic, queueId)) return
+      if (next > store.maxOffset(topic, queueId)) return
       reader.from = Math.min(offset, next)
     }
     reader.to = Math.max(reader.to, next)
