@@ -114,7 +114,7 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   record_repair_failed: `${CHECK_DISK} Make sure that the replicas are running.`,
   record_repaired: 'Check the health of the disk, and replace it if more records need repair.',
   replica_stuck:
-    "Check the master's log and disk. Replication resumes automatically once the master logs `record_repaired` or `log_hole`. If it does not, this replica's log ends inside the hole: move its store aside, and start it empty.",
+    "Check the master's log and disk. Replication resumes automatically once the master logs `record_repaired` or `log_hole`. If it does not, move this replica's store aside, and start it empty.",
   lost_messages_unknown: `${CHECK_DISK} \`apogee store check\` lists the messages on a stopped broker.`,
   messages_lost: `Each entry of \`messages\` names a topic, a queue and its offsets from \`from\` up to but excluding \`to\`. ${NEEDS_COPY}`,
   queue_checksums_damaged: `${REPAIRED} This start takes longer than usual.`,

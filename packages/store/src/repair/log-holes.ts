@@ -1,5 +1,5 @@
 import type { Clock } from '@apogee/env'
-import { RecordView } from '@apogee/protocol'
+import { RECORD_MIN_SIZE, RecordView } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { Hole } from '../commit-log/hole-record.ts'
 import { judgeRecord } from '../commit-log/judge-record.ts'
@@ -17,6 +17,8 @@ const REPAIR_MS = 2000
 const RECOVER_MS = 15_000
 /** Pause before a file without new holes is searched again. */
 const SEARCH_AGAIN_MS = 60_000
+
+const RESUMES_MAX = 16
 
 const SKIPPED =
   'No broker has an intact copy of a damaged part of the commit log; replicas skip it, and its messages are lost unless a copy returns'
@@ -51,6 +53,8 @@ export class LogHoles {
   private isChecking = false
   /** The offset of a read that has failed during the check under way; −1 without one. */
   private failedAt = -1
+  /** The offsets at which replicas have last resumed. A hole record must begin there. */
+  private resumes: number[] = []
   private isStopped = false
 
   /** Throws what ConfigFile.load throws. */
@@ -96,6 +100,8 @@ export class LogHoles {
     const { clock, files, log, tail, written } = this.deps
     const isOnDisk =
       offset >= files.minOffset && offset < Math.min(written(), tail.startOr(Infinity))
+    if (!hasFailed && !this.resumes.includes(offset))
+      this.resumes = [...this.resumes, offset].slice(-RESUMES_MAX)
     if (this.isChecking && hasFailed) this.failedAt = offset
     if (this.isChecking || this.isStopped || !isOnDisk) return
     const start = files.startOf(offset)
@@ -163,7 +169,12 @@ export class LogHoles {
     const isApart = (hole: Hole): boolean =>
       this.unrepaired(hole) !== null &&
       !found.some(({ from, to }) => from < hole.to && hole.from < to)
-    const added = found.map(({ from, storeMs, to }) => ({ from, to, storeMs }))
+    const added = found.flatMap(({ from, storeMs, to }) => {
+      const inside: number[] = []
+      for (const one of this.resumes.toSorted((a, b) => a - b))
+        if (Math.min(one - (inside.at(-1) ?? from), to - one) >= RECORD_MIN_SIZE) inside.push(one)
+      return [from, ...inside].map((one, i) => ({ from: one, to: inside[i] ?? to, storeMs }))
+    })
     const holes = [...this.holes.filter(isApart), ...added].sort((a, b) => a.from - b.from)
     // A failing disk may not take the list, which `file` logs. The replica needs the log all the more then.
     await new Promise((resolve) => file.save(JSON.stringify(holes), resolve))
