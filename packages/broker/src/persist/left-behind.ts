@@ -39,7 +39,9 @@ export function dropLaterDeletions(
   if (checksums.replaced.has('deletedTopics.json')) return false
   const { size } = deleted
   for (const [topic, end] of [...deleted.entries()].sort((a, b) => b[1] - a[1])) {
-    if (!isUnwritten(place, end)) break
+    // A deletion by Apache's broker has no record, so the log may end right there.
+    const offset = checksums.mayBeApaches(topics) ? Math.max(0, end - PROBE_BYTES) : end
+    if (!isUnwritten(place, offset)) break
     deleted.remove(topic)
   }
   return deleted.size < size
