@@ -34,6 +34,7 @@ import { PositionGuard } from './position/position-guard.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
 import type { LogUsers } from './replication/log-users.ts'
 import type { MasterServices } from './replication/master-services.ts'
+import { unlessRepairStalls } from './replication/repair-before-serving.ts'
 import type { Shortening } from './replication/shortening/plan-shortening.ts'
 import { pruneDivergedTails } from './replication/shortening/saved-parts.ts'
 import type { SlaveService } from './replication/slave/slave-service.ts'
@@ -100,7 +101,8 @@ export async function storeServices(
     users = new BrokerUsers(base, deps)
     // The users come first, because a tail recovery serves requests and registers this broker.
     await users.start()
-    const services = await servicesOf({ ...base, users }, opened, deps)
+    const starting = servicesOf({ ...base, users }, opened, deps)
+    const services = await unlessRepairStalls(starting, { ...opened, clock: deps.env.clock })
     expireWithLog(services, deps.env.clock)
     return services
   } catch (error) {

@@ -384,6 +384,11 @@ export class MessageStore {
     return this.openParts.tailDispatcher.lastStoreTimestamp
   }
 
+  /** See RepairQueue.isAwaited. */
+  get awaitsCopy(): boolean {
+    return this.openParts.repairs.isAwaited
+  }
+
   /** See LogFiles.expiredBelow. */
   get expiredBelow(): number {
     return this.openParts.files.expiredBelow

@@ -97,37 +97,39 @@ export class RecordCopies {
     isWanted: (answer: Response) => boolean,
   ): Promise<{ copy: Uint8Array | null; silent: number }> {
     const answered = new Map<string, boolean>()
-    const askOnce = async (address: string): Promise<Uint8Array | null> => {
-      if (answered.has(address)) return null
-      const answer = await this.ask(address, header, timeoutMs)
-      answered.set(address, answer !== null)
-      const isCopy = answer?.code === ResponseCode.SUCCESS && isWanted(answer)
-      this.lastSource = isCopy ? address : null
-      return isCopy ? answer.body : null
-    }
-    const known = (): Promise<string[]> =>
-      Promise.resolve([this.lastSource ?? [], ...this.connected.values()].flat())
-    const lists: string[][] = []
-    for (const list of [
-      known,
-      () => this.holders(),
-      () => this.siblings(),
-      () => this.standbys(),
-    ]) {
-      lists.push(await list())
-      for (const address of lists.at(-1)!) {
-        const copy = await askOnce(address)
-        if (copy !== null) return { copy, silent: 0 }
+    const askEach = async (
+      addresses: readonly string[],
+      fields = header,
+    ): Promise<Uint8Array | null> => {
+      for (const address of addresses) {
+        if (answered.has(address)) continue
+        const answer = await this.ask(address, fields, timeoutMs)
+        answered.set(address, answer !== null)
+        const isCopy = answer?.code === ResponseCode.SUCCESS && isWanted(answer)
+        this.lastSource = isCopy && fields === header ? address : null
+        if (isCopy) return answer.body
       }
+      return null
     }
-    const [, holders, siblings, standbys] = lists as [string[], string[], string[], string[]]
-    const silent = [...holders, ...siblings, ...standbys].filter(
+    const listed: string[][] = []
+    let copy = await askEach([this.lastSource ?? [], ...this.connected.values()].flat())
+    for (const list of [() => this.holders(), () => this.siblings()]) {
+      if (copy !== null) return { copy, silent: 0 }
+      listed.push(await list())
+      copy = await askEach(listed.at(-1)!)
+    }
+    if (copy !== null) return { copy, silent: 0 }
+    const { former, standbys } = await this.otherSite()
+    const { forkAt } = this.deps.siteFile.state
+    const sharing = header.offset < forkAt ? former : []
+    const copyEnd = Math.min(header.copyEnd ?? forkAt, forkAt)
+    copy = (await askEach(standbys)) ?? (await askEach(sharing, { ...header, copyEnd }))
+    if (copy !== null) return { copy, silent: 0 }
+    const silent = [...listed.flat(), ...standbys, ...sharing].filter(
       (address) => answered.get(address) !== true,
     )
-    return {
-      copy: null,
-      silent: silent.length + this.unlistedCount(header.offset, holders, standbys),
-    }
+    const unlisted = this.unlistedCount(header.offset, listed[0]!, [...standbys, ...former])
+    return { copy, silent: silent.length + unlisted }
   }
 
   /** Resolves to null when the broker does not answer, or cannot look for the record now. */
@@ -171,12 +173,16 @@ export class RecordCopies {
     return role === 'primary' ? otherSites : []
   }
 
-  private async standbys(): Promise<string[]> {
-    const members = await this.membersAt(this.otherSites.flatMap(nameServers))
-    return (members ?? [])
-      .filter(([brokerId]) => brokerId >= STANDBY_ID_BASE)
-      .slice(0, SLAVES_MAX)
-      .map(([, address]) => address)
+  /** `former`: brokers of the site that was the primary, which have not heard of the switch yet. */
+  private async otherSite(): Promise<Record<'former' | 'standbys', string[]>> {
+    const members = (await this.membersAt(this.otherSites.flatMap(nameServers))) ?? []
+    const addresses = (isStandby: boolean): string[] =>
+      members
+        .filter(([brokerId]) => brokerId >= STANDBY_ID_BASE === isStandby)
+        .slice(0, SLAVES_MAX)
+        .map(([, address]) => address)
+    const isPromoted = this.deps.siteFile.state.epoch > 0
+    return { standbys: addresses(true), former: isPromoted ? addresses(false) : [] }
   }
 
   private get isSlave(): boolean {

@@ -1,9 +1,10 @@
 import { ApogeeError, type Logger } from '@apogee/base'
-import { type Clock, sleep } from '@apogee/env'
+import { type Clock, sleep, within } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
 import type { RecordCopies } from './record-copies.ts'
 
 const POLL_MS = 100
+const READ_WAIT_MS = 15_000
 
 interface RepairBeforeServingDeps {
   clock: Clock
@@ -35,18 +36,42 @@ export async function repairBeforeServing(
       repairedBytes = replication.repairedBytes
       progressMs = clock.monotonicMs()
     }
-    if (clock.monotonicMs() - progressMs >= waitMs) throw pendingError(store)
+    if (clock.monotonicMs() - progressMs >= waitMs)
+      throw pendingError(
+        store,
+        'the commit log is damaged, the checksums of the consume queues are missing',
+      )
     await sleep(clock, POLL_MS)
   }
 }
 
-function pendingError({ damageReport }: MessageStore): ApogeeError {
+/**
+ * Resolves like `start`, whose reads of the log wait for the replicas that may have a copy of a damaged record. Rejects with
+ * STORE_REPAIR_PENDING once a read has waited for READ_WAIT_MS without any repair.
+ */
+export async function unlessRepairStalls<T>(
+  start: Promise<T>,
+  { clock, store }: Pick<RepairBeforeServingDeps, 'clock' | 'store'>,
+): Promise<T> {
+  if (!store.lacksRecords) return await start
+  const ended = Promise.allSettled([start]).then(() => true)
+  let stalledAt = -1
+  for (;;) {
+    if (await within(clock, READ_WAIT_MS, ended, false)) return await start
+    const repaired = store.awaitsCopy ? (store.replication.repairedBytes ?? 0) : -1
+    if (repaired >= 0 && repaired === stalledAt)
+      throw pendingError(store, 'the start must read a damaged record')
+    stalledAt = repaired
+  }
+}
+
+function pendingError({ damageReport }: MessageStore, reason: string): ApogeeError {
   const pending = damageReport.open.filter(
     ({ isLost, kind }) => !isLost && (kind === 'record' || kind === 'log_file'),
   )
   const ranges = pending.map(({ from, to }) => `${from}-${to}`).join()
   return new ApogeeError(
     'STORE_REPAIR_PENDING',
-    `the commit log is damaged, the checksums of the consume queues are missing, and a replica that may have a copy does not respond: start the slaves and the standby; to start without the damaged messages, set acknowledgedLosses=${ranges}`,
+    `${reason}, and a replica that may have a copy does not respond: start the slaves and the standby; to start without the damaged messages, set acknowledgedLosses=${ranges}`,
   )
 }

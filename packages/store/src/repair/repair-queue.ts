@@ -87,6 +87,11 @@ export class RepairQueue {
     return this.ranges.all.some(isConfirmed)
   }
 
+  /** Whether a reader waits for the copy of a record. */
+  get isAwaited(): boolean {
+    return this.awaited.size > 0
+  }
+
   /** Whether a part of [from, to) is damaged. */
   overlaps(from: number, to: number): boolean {
     return this.ranges.overlapping(from, to).some(isConfirmed)
