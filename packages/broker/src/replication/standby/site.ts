@@ -13,6 +13,7 @@ import { markIn, setMark, WriteStop } from './write-stop.ts'
 const TICK_MS = 1000
 /** A starting broker waits at most this long to hear of a switch. */
 const START_MS = 2000
+const SEARCH_MS = 3000
 /** A response waits at most this long for the disk. */
 const MEASURE_MS = 200
 
@@ -27,6 +28,7 @@ export class Site {
   private readonly meters = new WeakMap<SitePeer, LagMeter>()
   private readonly startup = Promise.withResolvers<void>()
   private timer: Timer | null = null
+  private searchTimer: Timer | null = null
   private isStopped = false
 
   constructor(given: SiteDeps) {
@@ -76,11 +78,13 @@ export class Site {
   started(): void {
     this.startup.resolve()
     this.roles.overruleWitness()
+    if (this.deps.ha.raft !== null) this.askOwnSiteLater()
   }
 
   stop(): void {
     this.isStopped = true
     this.timer?.cancel()
+    this.searchTimer?.cancel()
     this.roles.stop()
   }
 
@@ -203,6 +207,16 @@ export class Site {
     if (askedMs !== null && this.source.isMaster) this.writes.resumeIfAbandoned(note, askedMs)
     if (!isSameSite) this.standby?.heard(note, askedMs)
     this.tickLater()
+  }
+
+  /** A member with a new or restored store finds no leader if the other members have become standbys. */
+  private askOwnSiteLater(): void {
+    const { env, ha } = this.deps
+    if (this.isStopped || this.hasOtherSite || ha.raft!.node.leader !== null) return
+    this.searchTimer = env.clock.after(SEARCH_MS, () => {
+      if (ha.raft!.node.leader === null) void this.peers.exchangeAll([])
+      this.askOwnSiteLater()
+    })
   }
 
   private tickLater(): void {

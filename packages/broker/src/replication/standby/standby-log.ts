@@ -1,5 +1,6 @@
 // A standby's replication, and its decisions when its log is not a prefix of the primary's.
 
+import { crc32 } from 'node:zlib'
 import type { Env } from '@apogee/env'
 import { type HaDeps, HaSlave, type HaSlaveOptions } from '@apogee/ha'
 import { STANDBY_ID_BASE } from '@apogee/protocol'
@@ -36,7 +37,9 @@ export function standbyReplication(
     })
   }
   // Standbys at different sites can have the same brokerId, and would replace each other's connections.
-  const brokerId = STANDBY_ID_BASE + Number.parseInt(identity.storeId.slice(0, 7), 16)
+  // The address tells the copies of one store apart.
+  const { brokerIP1, listenPort } = deps.config.values
+  const brokerId = STANDBY_ID_BASE + (crc32(`${identity.storeId} ${brokerIP1}:${listenPort}`) >>> 4)
   const slave: HaSlave = new HaSlave(
     {
       ...options,
