@@ -17,9 +17,9 @@ ${SIMULATOR_NAMES.map((name) => `  ${name}`).join('\n')}`
 
 /** The simulators of `all`, with their shares of the time. `cluster` itself draws the topologies that are missing here. */
 const SHARES: readonly (readonly [SimulatorName, number])[] = [
-  ['cluster', 0.15],
+  ['cluster', 0.125],
   ['cluster:witness', 0.1],
-  ['groups', 0.125],
+  ['groups', 0.1],
   ['failover', 0.1],
   ['failover:timed', 0.025],
   ['failover:proxy', 0.05],
@@ -28,8 +28,8 @@ const SHARES: readonly (readonly [SimulatorName, number])[] = [
   ['combinations', 0.05],
   ['combinations:retries', 0.025],
   ['damage', 0.05],
-  ['damage:operator', 0.025],
   ['damage:rebuild', 0.025],
+  ['history', 0.075],
   ['standby', 0.05],
   ['raft', 0.025],
   ['raft:witness', 0.025],

@@ -28,7 +28,6 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   'combinations:retries': [931418941],
   aged: [32, 171],
   damage: [30, 59, 69, 113, 849511293, 852243141, 857371813, 974664581],
-  'damage:operator': [10, 12, 16, 31, 53, 62, 712, 974664467],
   'damage:rebuild': [10, 89],
   raft: [46298, 63628],
   'raft:witness': [807, 5638, 20909],

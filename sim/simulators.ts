@@ -157,7 +157,6 @@ export const SIMULATOR_NAMES = [
   'combinations:retries',
   'aged',
   'damage',
-  'damage:operator',
   'damage:rebuild',
   'history',
   'standby',
@@ -201,11 +200,6 @@ const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
     'faults',
     async (seed: number) => (await import('./damage/plan.ts')).drawPlan(seed),
     () => import('./damage/run.ts'),
-  ),
-  'damage:operator': planned(
-    'actions',
-    async (seed: number) => (await import('./damage/operator-run.ts')).drawPlan(seed),
-    () => import('./damage/operator-run.ts'),
   ),
   'damage:rebuild': planned(
     'faults',

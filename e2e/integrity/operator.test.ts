@@ -6,13 +6,6 @@ import { isReleaseRun } from '@apogee/base/testing'
 import { Breach } from '@apogee/base/testing/breach'
 import { SECURED } from '@apogee/broker/testing'
 import { nodeEnv } from '@apogee/env/node'
-import {
-  type Action,
-  NEWEST_LOG_FILE,
-  OLDEST_LOG_FILE,
-  Operator,
-} from '../../sim/damage/operator-actions.ts'
-import { OperatorSequence, type Sequence } from '../../sim/damage/operator-sequence.ts'
 import { SETTINGS } from '../../sim/damage/site.ts'
 import { delayLevels } from '../../sim/damage/workload.ts'
 import { sourceTreeOf } from '../differential/servers.ts'
@@ -22,6 +15,8 @@ import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import type { BrokerConf } from '../harness/target.ts'
 import { isSelected } from '../programs/driver.ts'
+import { type Action, NEWEST_LOG_FILE, OLDEST_LOG_FILE, Operator } from './operator-actions.ts'
+import { OperatorSequence, type Sequence } from './operator-sequence.ts'
 import { RealMember } from './real-member.ts'
 
 const WAIT_MS = 25_000

@@ -6,10 +6,10 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { byForm, runCount } from '@apogee/base/testing'
 import { seedsPerArray } from '../../sim/combinations/plan.ts'
-import { ACTION_KINDS } from '../../sim/damage/operator-actions.ts'
 import { DAMAGE_KINDS } from '../../sim/damage/plan.ts'
 import { TIMED_PLANS, TIMED_PROXY_PLANS } from '../../sim/failover/plan.ts'
 import { STEP_KINDS } from '../../sim/groups/steps.ts'
+import { LAYOUTS } from '../../sim/history/layouts.ts'
 import { describeFailure } from '../../sim/hunt.ts'
 import { addCounts } from '../../sim/outcome.ts'
 import { FAULT_KINDS, LOSSES, OPERATION_KINDS } from '../../sim/plan.ts'
@@ -72,15 +72,15 @@ const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
         ok(total[event]! > 0, event)
     },
   },
-  'damage:operator': {
-    count: runCount({ quick: 5, long: 60 }),
-    check(total) {
-      for (const kind of IS_LONG ? ACTION_KINDS : ['hide']) ok(total[kind]! > 0, kind)
-    },
-  },
   'damage:rebuild': {
     count: runCount({ quick: 2, long: 24 }),
     check: (total) => ok(total['repaired or harmless']! > 0),
+  },
+  history: {
+    count: runCount({ quick: LAYOUTS.length, long: 20 * LAYOUTS.length }),
+    check(total) {
+      for (const event of [...LAYOUTS, 'send', 'consume']) ok(total[event]! > 0, event)
+    },
   },
   standby: {
     count: runCount({ quick: 5, long: 48 }),

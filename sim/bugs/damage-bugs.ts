@@ -25,9 +25,11 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'crashed-store-starts-without-log',
-    simulator: 'damage:operator',
-    seed: 10,
-    rule: /reuses the offset/,
+    test: {
+      file: 'packages/store/src/recovery/returned-files.test.ts',
+      name: 'a crashed store waits for commitlog, and reuses no queue offset',
+      error: /Missing expected exception/,
+    },
     what: 'a crashed single master starts without its log, and reuses queue offsets',
     file: `${STORE}/recovery/plan-open.ts`,
     find: 'if (refusal !== null) return { refusal }',

@@ -109,6 +109,7 @@ async function promoteStandby(history: History, finding: Finding): Promise<void>
   const isPrimary = (one: Server): boolean =>
     one.site !== finding.site && one.brokerName === brokerNameOf(finding) && !one.isDown
   const primary = scene.servers.filter(isPrimary)
+  history.switchedNames.add(brokerNameOf(finding))
   await scene.stop(...primary)
   await history.switchTo(finding.site, true)
   for (const server of primary) server.resume()
@@ -146,7 +147,12 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     async (history, finding, [, maySwitch, name]) => {
       const { scene } = history
       scene.ledger.note('failover')
-      if (maySwitch !== undefined && !history.keepsMaster) await promoteStandby(history, finding)
+      // After one switch, the side that the operator keeps is the primary.
+      const switches =
+        maySwitch !== undefined &&
+        !history.keepsMaster &&
+        !history.switchedNames.has(brokerNameOf(finding))
+      if (switches) await promoteStandby(history, finding)
       else if (name === undefined) await startEmpty(history, finding)
       else await scene.admin(finding.site).divergences.resolve(name, { keep: 'master' })
     },
@@ -207,14 +213,6 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
     },
   ],
   [/a restart of the broker clears this finding|missing changes, and restart the broker/, restart],
-  [
-    /If it keeps logging replica_stuck/,
-    async (history, finding) => {
-      if (!history.scene.events.delete('replica_stuck')) return
-      history.scene.ledger.note('rollback')
-      await history.byOperator(() => startEmpty(history, finding))
-    },
-  ],
   [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
 ]
 

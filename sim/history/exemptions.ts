@@ -33,6 +33,13 @@ const EXEMPTIONS: readonly Exemption[] = [
       'The group first read while the log was missing. Its client chose where to start, and the first offset was then also the last.',
     applies: ({ ledger }, { consumer }) => consumer === 'late' && ledger.has('unmounted'),
   },
+  {
+    allows: 'a deleted message is served',
+    reason:
+      'The record of the deletion has expired with the messages, which the operator has then put back.',
+    applies: ({ ledger }) =>
+      ledger.has('older log') && [...ledger.messages.values()].some(({ isExpired }) => isExpired),
+  },
 ]
 
 export function isExempt(violation: Violation, scene: Scene): boolean {

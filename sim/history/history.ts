@@ -17,6 +17,8 @@ export class History {
   readonly consumers: readonly Consumer[]
   /** The side that the operator keeps when the product offers a choice. */
   readonly keepsMaster: boolean
+  /** The broker names whose standby the operator has promoted to keep its side. */
+  readonly switchedNames: Set<string> = new Set()
 
   constructor(scene: Scene, keepsMaster: boolean) {
     this.scene = scene

@@ -19,6 +19,7 @@ export interface Sent {
  * - `fault`: a file was damaged, deleted, hidden or replaced by an older one.
  * - `gap`: such a file was a part of the commit log.
  * - `unmounted`: a broker has run without its commit log, which has returned later.
+ * - `older log`: an older copy of the commit log has replaced the current one.
  * - `forgotten`: such a file was another one, and had no equal copy beside it.
  * - `rollback`: a whole store was replaced by an empty or older one.
  * - `failover`: a replica or site took over that may have lagged.
@@ -28,6 +29,7 @@ export interface Sent {
 export type Circumstance =
   | 'fault'
   | 'gap'
+  | 'older log'
   | 'unmounted'
   | 'forgotten'
   | 'rollback'

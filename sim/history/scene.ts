@@ -36,14 +36,11 @@ export class Scene extends ServerWorld {
   primary: SiteName = 'a'
   /** The names of the links that are cut. */
   readonly cuts: Set<string> = new Set()
-  /** The events that the servers have logged. */
-  readonly events: Set<unknown> = new Set()
   private readonly admins = new Map<SiteName, Admin>()
 
   constructor(layout: Layout, seed: number) {
     super(seed, { values: SETTINGS })
     this.layout = layout
-    this.trace.onLog = (fields) => this.events.add('event' in fields && fields.event)
     this.sites = hasStandby(layout) ? ['a', 'b'] : ['a']
     this.servers = machinesOf(layout).map(
       (one) => new Server(one, this.node(one.host, one.values), this.world.clock, this.trace),

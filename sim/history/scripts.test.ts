@@ -65,5 +65,12 @@ describe('an intact or emptied store is not reported', () => {
   history('async', 'filled', ['run on Apache', 'run on Apache'])
   history('single', 'filled', ['empty the test cluster'])
   history('single+standby', 'filled', ['empty the test cluster', 'restart all'])
-  history('raft', 'filled', ['empty the test cluster', 'restart all'])
+  history('raft', 'filled', ['empty the test cluster', 'stop all'], { seed: 164 })
+  history('single', 'aged', ['delete the topic on Apache', 'run on Apache'])
+})
+
+describe('the old site rejoins after a disaster', () => {
+  history('raft+standby', 'after a disaster', ['restore the backup on a0'])
+  history('witness+standby', 'after a disaster', ["give a0 a copy of its peer's store"])
+  history('sync+standby', 'after a disaster', ['recreate the topic', 'delete commitlog of b0'])
 })

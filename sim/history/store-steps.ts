@@ -147,7 +147,7 @@ const VOLUME_CHANGES: readonly Change[] = [
     (entry): Change => ({
       text: `put back the older ${entry} of %`,
       kind: 'revert',
-      circumstances: ['fault', entry === 'commitlog' ? 'gap' : 'forgotten'],
+      circumstances: entry === 'commitlog' ? ['fault', 'gap', 'older log'] : ['fault', 'forgotten'],
       isPossible: (server) =>
         hasSnapshot(server) && server.snapshot!.volume.disk.exists(`${ROOT}/${entry}`),
       apply: ({ snapshot, volume }) => volume.copyFrom(snapshot!.volume, `${ROOT}/${entry}`),

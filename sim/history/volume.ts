@@ -78,6 +78,9 @@ export class Volume {
         if (inspectRecord(bytes, position, bytes.length, view) !== RECORD_OK) continue
         const end = position + view.totalSize
         if (!endsWithTrailer(bytes, end) || !trailerHolds(bytes, position, end)) continue
+        // A misdirected write leaves a record at a place where no broker can use it.
+        const start = path.includes('/commitlog/') ? Number(path.slice(-20)) : null
+        if (start !== null && view.physicalOffset !== start + position) continue
         const name = NAME.exec(bytes.toString('latin1', view.bodyStart, view.bodyStart + 12))?.[1]
         const isWaiting = isSystemTopic(bytes.toString('latin1', view.topicStart, view.topicEnd))
         if (name !== undefined) found.push({ name, path, position, isWaiting })

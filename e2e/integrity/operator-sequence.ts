@@ -1,8 +1,13 @@
 // Fills a store, runs the broker while an operator has replaced some of its entries, puts them back, and reads everything.
 import { Breach } from '@apogee/base/testing/breach'
 import { sleep } from '@apogee/env'
-import { type Finding, type Ledger, type Sent, STREAM_KINDS } from './ledger.ts'
-import { Observer } from './observer.ts'
+import { type Finding, type Ledger, type Sent, STREAM_KINDS } from '../../sim/damage/ledger.ts'
+import { Observer } from '../../sim/damage/observer.ts'
+import { USER } from '../../sim/damage/session.ts'
+import type { Member, Site } from '../../sim/damage/site.ts'
+import { changedEntries, readTables } from '../../sim/damage/tables.ts'
+import { Trial } from '../../sim/damage/trial.ts'
+import { COMMITTER, FILLER, Workload } from '../../sim/damage/workload.ts'
 import {
   type Action,
   EDIT,
@@ -10,11 +15,6 @@ import {
   OLDEST_LOG_FILE,
   type Operator,
 } from './operator-actions.ts'
-import { USER } from './session.ts'
-import type { Member, Site } from './site.ts'
-import { changedEntries, readTables } from './tables.ts'
-import { Trial } from './trial.ts'
-import { COMMITTER, FILLER, Workload } from './workload.ts'
 
 /** Brokers save their tables and move their checkpoints within this time. */
 const SAVED_MS = 2500
