@@ -2,7 +2,7 @@
 // a slave can become the master, and Apache's broker can open a store of Apogee's.
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { startApacheBroker } from './apache.ts'
+import { startApacheBroker, startApacheBroker4 } from './apache.ts'
 import { untilBooted } from './apogee.ts'
 import { apogeeBin } from './builds.ts'
 import { freePorts, RunningProcess } from './processes.ts'
@@ -57,6 +57,8 @@ export class BrokerNode extends ServerProcess {
   host: Host | undefined
   /** The script and the arguments that start Apogee's broker, without `-c`. */
   command: string[] = [apogeeBin, 'broker']
+  /** The release that starts while `kind` is `apache`. */
+  apacheVersion: '4.9' | '5.5' = '5.5'
   readonly name: string
   readonly brokerName: string
   readonly dir: string
@@ -131,6 +133,7 @@ export class BrokerNode extends ServerProcess {
   protected override async launch(): Promise<RunningProcess> {
     if (this.kind === 'apache') {
       const conf = { ...APACHE_CONF, ...this.wholeConf() }
+      if (this.apacheVersion === '4.9') return await startApacheBroker4(this.dir, conf)
       return await startApacheBroker(this.dir, conf, this.fixedHeap, this.host?.command)
     }
     const prefix = this.host?.command ?? []
