@@ -568,7 +568,10 @@ export class RaftNode implements NodeHost {
 
   private armTimer(): void {
     // During a truncation or a save, everything that is due waits; loopPaused() calls armTimer() again afterwards.
-    if (!this.loop.isStopped && !this.loop.isWaiting) this.timer.arm(this.core.nextDeadlineMs)
+    if (this.loop.isStopped || this.loop.isWaiting) return
+    // The leader of a group of one sends no heartbeats, but must come to accept its tables.
+    const latestMs = this.tables.isDamaged ? this.nowMs + 1000 : Infinity
+    this.timer.arm(Math.min(this.core.nextDeadlineMs, latestMs))
   }
 
   private tick(): void {
