@@ -96,7 +96,8 @@ export class ApogeeCheckpoint {
       if (slot.apache.some((time, i) => time !== times[i])) continue
       if (best === null || slot.sequence > best.sequence) best = slot
     }
-    if (best === null) return null
+    // The times of a deleted checkpoint read as zeros, which match the slot from before the first message.
+    if (best === null || (best.sequence < this.sequence && !checkpoint.exists)) return null
     const { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing = [] } = best
     const sums = best.queueSums === undefined ? {} : { queueSums: best.queueSums }
     const files = best.files === undefined ? {} : { files: best.files }

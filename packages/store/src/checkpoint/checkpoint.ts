@@ -31,6 +31,10 @@ export class Checkpoint {
     this.file = new SmallFile(path, FILE_SIZE, disk)
   }
 
+  get exists(): boolean {
+    return this.file.exists
+  }
+
   /** Reads the file. A missing file, and any impossible value, counts as zero: recovery then starts earlier. */
   load(): void {
     const bytes = this.file.read(VALUES_SIZE)

@@ -16,6 +16,10 @@ export class SmallFile {
     this.disk = disk
   }
 
+  get exists(): boolean {
+    return this.disk.exists(this.path)
+  }
+
   /** Returns the first `length` bytes; missing ones are zeros. Throws a DiskError. */
   read(length: number): Buffer {
     const bytes = Buffer.alloc(length)
