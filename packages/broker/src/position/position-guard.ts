@@ -173,8 +173,8 @@ export class PositionGuard {
 
   private isInLog(group: string, topic: string, queueId: number, offset: number): boolean {
     const { logBreaks, role } = this.deps
-    if (!role.isMaster && !role.isElected) return true
     if (this.isNewInRecreated(group, topic, queueId, offset)) return false
+    if (!role.isMaster && !role.isElected) return true
     const last = logBreaks.all.at(-1)
     if (last === undefined) return true
     const reader = logBreaks.readers.get(topic, group)?.get(queueId)
