@@ -87,7 +87,9 @@ export class RoleSwitch {
     const change = changeFor(siteFile.state, note, isSameSite)
     if (change === null || this.isEnding) return
     // Another cluster can have the same names, and may have got a known address.
-    const isForeign = note.replicaSetId !== identity.replicaSetId && store.hasQueuedMessages
+    const isOwn =
+      note.replicaSetId === identity.replicaSetId || (isSameSite && identity.replicaSetId === null)
+    const isForeign = !isOwn && store.hasQueuedMessages
     if (isForeign && change.epoch !== undefined) return
     const { role } = siteFile.state
     // If another note changes the role first, this one must wait for the restart, which fits the log to that role.
