@@ -157,7 +157,8 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
 
   boundOffsets(): void {
     assert(this.tailDeps !== null, 'offsets are bounded before the tail recovery')
-    boundOffsets(this.base.offsets, this.base.store)
+    // Such an offset proves that the log was longer, even if its slaves were restored too.
+    if (boundOffsets(this.base.offsets, this.base.store)) this.markLoss()
   }
 
   recordStart(): void {
