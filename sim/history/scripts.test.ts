@@ -31,6 +31,10 @@ describe('a replica keeps the messages that its master has lost', () => {
 })
 
 describe('damage hides no valid record', () => {
+  history('raft', 'filled', [
+    'stop all',
+    ...['a0', 'a1', 'a2'].map((one) => `delete commitlog of ${one}`),
+  ])
   history('single', 'filled', [
     'flip a bit in the first message of a0',
     'delete consumequeue, checkpoint, abort of a0',
@@ -59,18 +63,25 @@ describe('offsets and deletions stay', () => {
   history('async', 'degraded', ['consume', 'zero config/consumerOffset.json of a0'])
   history('single', 'filled', ['delete the topic on Apache'])
   history('single', 'aged', ['delete lock of a0'])
+  history('async', 'aged', ['kill a0', 'consume'])
+  history('async', 'filled', [
+    'kill a0',
+    'restore the backup on a1',
+    'roll a0 back to its snapshot',
+  ])
 })
 
 describe('an intact or emptied store is not reported', () => {
   history('async', 'filled', ['run on Apache', 'run on Apache'])
   history('single', 'filled', ['empty the test cluster'])
   history('single+standby', 'filled', ['empty the test cluster', 'restart all'])
-  history('raft', 'filled', ['empty the test cluster', 'stop all'], { seed: 164 })
   history('single', 'aged', ['delete the topic on Apache', 'run on Apache'])
 })
 
 describe('the old site rejoins after a disaster', () => {
   history('raft+standby', 'after a disaster', ['restore the backup on a0'])
+  history('async+standby', 'after a disaster', ['delete config of a1'])
+  history('raft+standby', 'after a disaster', ['send', 'delete the last log file of b0'])
   history('witness+standby', 'after a disaster', ["give a0 a copy of its peer's store"])
   history('sync+standby', 'after a disaster', ['recreate the topic', 'delete commitlog of b0'])
 })

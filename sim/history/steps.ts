@@ -122,7 +122,11 @@ const CLUSTER_STEPS: readonly Step[] = [
   {
     text: 'empty the test cluster',
     kind: 'empty',
-    isPossible: (history) => isWhole(history) && history.scene.ledger.circumstances.size === 0,
+    // The members of a Raft group get empty volumes instead.
+    isPossible: (history) =>
+      !isGroup(history.scene.layout) &&
+      isWhole(history) &&
+      history.scene.ledger.circumstances.size === 0,
     async perform(history) {
       const { scene } = history
       await scene.stop(...scene.servers)
@@ -142,7 +146,10 @@ const CLUSTER_STEPS: readonly Step[] = [
     text: 'wait for 11 minutes',
     kind: 'wait',
     // Longer than any wait for a replica. The heartbeats of a Raft group would take most of the explorer's time.
-    isPossible: ({ scene }) => !isGroup(scene.layout) && scene.servers.some(({ isDown }) => isDown),
+    isPossible: ({ scene }) =>
+      !isGroup(scene.layout) &&
+      scene.world.clock.monotonicMs() < HOUR_MS / 3 &&
+      scene.servers.some(({ isDown }) => isDown),
     perform: ({ scene }) => scene.sleep(660_000),
   },
   { text: 'follow the advice', kind: 'advice', perform: (history) => followAdvice(history, false) },
