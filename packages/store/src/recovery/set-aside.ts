@@ -7,7 +7,7 @@ import type { LossDeps } from './missing-files.ts'
 
 /**
  * Saves the commit log files with these first offsets in diverged/, before they are truncated, deleted or replaced. The
- * broker limits the size of that directory. Throws STORE_CORRUPT or a DiskError.
+ * copies stay until an operator deletes them. Throws STORE_CORRUPT or a DiskError.
  */
 export function setAside(
   { files, options }: { files: LogFiles; options: { root: string } },
@@ -17,7 +17,7 @@ export function setAside(
   const [folder, nowMs] = [`${options.root}/diverged`, clock.wallMs()]
   prepareFolders(disk, [folder])
   for (const start of starts) {
-    const [file, keep] = [files.pathOf(start), `${folder}/${start}-${nowMs}.log`]
+    const [file, keep] = [files.pathOf(start), `${folder}/${start}-${nowMs}-file.log`]
     const source = disk.open(file, { readOnly: true })
     try {
       const copy = disk.open(keep, { create: true, size: files.fileSize })

@@ -1,6 +1,7 @@
 // The directory diverged/, which keeps the parts that were removed from the log.
 //
 //   <offset>-<ms>-kept.log   may have acknowledged messages; see standby/saved-tails.ts
+//   <offset>-<ms>-file.log   is a whole file of the log that recovery has set aside
 //   <offset>-<ms>.log        has none, and is deleted when newer ones exceed the limits
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
