@@ -8,7 +8,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const TESTS = 'e2e/{cluster,bridges,integrity}/**/*.ts'
 /** For each page, the headings that contain no procedure. */
 const PAGES = {
-  'recovery.md': ['replication-error-codes'],
+  'recovery.md': [],
   'witness.md': ['guarantees', 'limits'],
 }
 

@@ -4,15 +4,15 @@ const DIVERGED = '[Logs have diverged](../operating/recovery.md#logs-have-diverg
 /** For the replication of a broker, between a master and its slaves or within a Raft group. */
 export const BROKER_REPLICATION_ADVICE: Readonly<Record<string, string>> = {
   diverged_log_truncated:
-    'The broker restarts in place and catches up automatically. The removed messages are saved in the file shown in `keep`; check whether producers need to resend them.',
+    'The broker restarts in place and catches up automatically. The removed messages are saved in the file shown in `keep`. If its name ends in `-kept.log`, list them with `apogee standby unreplicated`.',
   diverged_tail_removed:
-    'No action needed. The broker keeps the newest 16 files from automatic truncations, up to 2 GiB in total. Copy any that you need out of `diverged/`.',
+    'No action needed. Of the files in `diverged/` that have only unacknowledged records, the broker keeps the newest 16, up to 2 GiB in total.',
   group_creation_at_master_failed:
     'Check `remark`, and create the group with `apogee group create`. Otherwise its offsets are dropped, and messages may be redelivered.',
   ha_apache_slave_ahead:
     'To keep the messages, stop this master before it accepts sends, and [promote the slave](../operating/recovery.md#a-master-is-lost-for-good). To discard them, start the slave with an empty store.',
   ha_diverged_side_discarded:
-    "Expected after `apogee broker resolve-divergence`. Delete the file in the store's `diverged/` directory when you no longer need its messages.",
+    "Expected after `apogee broker resolve-divergence`. Run `apogee standby resend` to send its messages again, and then delete the file in the store's `diverged/` directory.",
   ha_logs_diverged: `Run \`apogee doctor\` to see the messages unique to each side, and choose which side to keep. See ${DIVERGED}.`,
   ha_master_unusable:
     'Follow the instructions in `reason`. See [A slave does not follow](../operating/recovery.md#a-slave-does-not-follow).',
@@ -30,9 +30,7 @@ export const BROKER_REPLICATION_ADVICE: Readonly<Record<string, string>> = {
   log_file_released_by_master:
     'Free disk space on this replica, and do not promote it until it has caught up. See [A disk is full](../operating/recovery.md#a-disk-is-full).',
   log_repair_awaited:
-    'Make sure that the slaves are running. The master waits while the repair progresses, and otherwise up to `haTakeBackTimeout`.',
-  log_repair_incomplete:
-    'Start the slaves, and stop the producers until `apogee doctor` reports the repair. See [Damaged disks](../operating/damage.md#limits).',
+    'Make sure that the slaves are running. The master waits while the repair progresses, and fails after `haTakeBackTimeout` without progress.',
   log_reseed:
     "No action needed: the broker was offline for longer than its master's retention period. The replica is incomplete until `apogee cluster replicas` shows that it has caught up.",
   queue_advance_failed: `${CHECK_DISK} Then restart the broker.`,

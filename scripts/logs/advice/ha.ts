@@ -1,4 +1,4 @@
-const CODES = 'the [replication error codes](../operating/recovery.md#replication-error-codes)'
+const CODES = 'the [replication error codes](replication-errors.md)'
 
 /** The advice to an operator for each warning and error of `packages/ha`. */
 export const HA_ADVICE: Readonly<Record<string, string>> = {

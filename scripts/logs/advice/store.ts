@@ -83,7 +83,7 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   log_file_check_failed: RETRIED,
   log_file_restored: 'No message was lost. Find out what deleted or replaced the file.',
   log_file_set_aside:
-    'Expected after you restore a backup over a store. To use the copy, stop the broker and put it back under its original name, together with the other files of its time.',
+    'Expected after you restore a backup over a store. To use the copy, stop the broker and put it back under its original name, together with the other files of its time. Otherwise delete it.',
   log_file_truncated: `Find out what truncated the file or replaced it with an older version. ${NEEDS_COPY}`,
   log_files_missing:
     'If the files still exist elsewhere, for example under another `storePathCommitLog`, stop the broker immediately and copy them back. A broker with replicas recovers the messages from them. To free disk space, lower `fileReservedTime` instead of deleting files.',
