@@ -173,7 +173,7 @@ export class RecordCopies {
     return role === 'primary' ? otherSites : []
   }
 
-  /** `former`: brokers of the site that was the primary, which have not heard of the switch yet. */
+  /** `former`: the primaries there, while one of the two sites has not heard of a switch. */
   private async otherSite(): Promise<Record<'former' | 'standbys', string[]>> {
     const members = (await this.membersAt(this.otherSites.flatMap(nameServers))) ?? []
     const addresses = (isStandby: boolean): string[] =>
@@ -181,8 +181,7 @@ export class RecordCopies {
         .filter(([brokerId]) => brokerId >= STANDBY_ID_BASE === isStandby)
         .slice(0, SLAVES_MAX)
         .map(([, address]) => address)
-    const isPromoted = this.deps.siteFile.state.epoch > 0
-    return { standbys: addresses(true), former: isPromoted ? addresses(false) : [] }
+    return { standbys: addresses(true), former: addresses(false) }
   }
 
   private get isSlave(): boolean {
