@@ -3,7 +3,6 @@ import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { checkFileSize } from '../consume-queue/check-file-size.ts'
 import type { QueueSums } from '../consume-queue/queue-sums.ts'
 import { type SavedStart, SavedStarts, savedStartOf } from '../consume-queue/saved-starts.ts'
-import { hasQueueFiles } from '../recovery/absent-log.ts'
 import type { RecoveryPlan } from '../recovery/plan-recovery.ts'
 import type { RecoveredLog } from '../recovery/recover-log.ts'
 import { endsDifferently, hasReturnedFiles } from './stale-files.ts'
@@ -37,15 +36,17 @@ export function loadSums(
   // The checksums record the size of the files, so with them a file of another size is damaged.
   if (state === 'absent') checkFileSize(deps.disk, folder, options.consumeQueueFileSize)
   // Apache's broker records no deletion of a topic. RocketMQ 4 leaves its empty folder.
-  const mayBeDeleted = hasApacheRun(deps.disk, options.root) && !planned.whole
-  for (const sums of mayBeDeleted ? queues.sums.all() : []) {
-    if (deps.disk.list(`${folder}/${sums.topic}`).length === 0) queues.sums.remove(sums)
+  const isAfterApache = hasApacheRun(deps.disk, options.root)
+  const hasNoFiles = ({ topic }: QueueSums): boolean =>
+    deps.disk.list(`${folder}/${topic}`).length === 0
+  const isExpired = ({ placeMax }: QueueSums): boolean => placeMax < files.minOffset
+  for (const sums of isAfterApache ? queues.sums.all() : []) {
+    if ((!planned.whole || isExpired(sums)) && hasNoFiles(sums)) queues.sums.remove(sums)
   }
-  const hasNoFiles = planned.whole && !hasQueueFiles(deps.disk, options.root)
   const ends = Array.from(queues.sums.all(), (sums) => {
     const { end, lastPlace, queueId, topic } = sums
     const start = savedStartOf(queues.sums, sums, files.minOffset)
-    const isGone = hasNoFiles && sums.placeMax < files.minOffset
+    const isGone = planned.whole && isExpired(sums) && hasNoFiles(sums)
     return { end, isGone, lastPlace, queueId, start, topic }
   })
   for (const { isGone, queueId, topic } of ends)
