@@ -187,6 +187,7 @@ export class Consumer extends Client {
     }
     const { isAtEnd, next } = await this.read(server, start, header, this.received)
     positions.set(key, next)
+    if (kind === 'restarted' && !server.isMaster) this.scene.ledger.note('replica commit')
     const commit = requestOf(RequestCode.UPDATE_CONSUMER_OFFSET, { ...queue, commitOffset: next })
     if (kind !== 'broadcast' && next > 0)
       await this.client.oneway(server.node.address, commit).catch(() => null)

@@ -28,6 +28,14 @@ const EXEMPTIONS: readonly Exemption[] = [
     applies: ({ ledger }) => ledger.has('rollback', 'failover', 'kill', 'forgotten', 'gap'),
   },
   {
+    allows: 'a committed offset is lost',
+    reason:
+      'A replica that has since restarted hands the offset over, so the master cannot tell whether it counts the messages of a deleted topic.',
+    applies: ({ ledger }) =>
+      ledger.has('replica commit') &&
+      [...ledger.messages.values()].some(({ deletion }) => deletion !== 'none'),
+  },
+  {
     allows: 'a consumer has skipped messages',
     reason:
       'The group first read while the log was missing. Its client chose where to start, and the first offset was then also the last.',

@@ -107,7 +107,8 @@ const CLUSTER_STEPS: readonly Step[] = [
     isPossible: isWhole,
     async perform({ scene }) {
       for (const server of scene.servers) server.takeSnapshot()
-      await scene.backups.start()
+      // The folder takes no backup of another replica set, and then keeps the earlier one.
+      await scene.backups.start().catch(({ message }: Error) => scene.trace.add('backup', message))
     },
   },
   {
