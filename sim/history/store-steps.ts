@@ -11,12 +11,19 @@ import { ROOT, type StoredMessage, Volume } from './volume.ts'
 const LOG = `${ROOT}/commitlog`
 const ASIDE = '/unmounted'
 const SECTOR_BYTES = 512
+const CHECKED_ROWS = /"(?:orders|rare)(?:@restarted.*?)?":\s*{[^}]*}/g
 const PLACES = ['first', 'middle', 'last'] as const
 type Place = (typeof PLACES)[number]
 
 /** Every entry that a store has in these histories, apart from the commit log. */
 const ENTRIES = [
-  ...['consumequeue', 'index', 'config', 'checkpoint', 'abort', 'lock', 'raft'],
+  'consumequeue',
+  'index',
+  'config',
+  'checkpoint',
+  'abort',
+  'lock',
+  'raft',
   ...['checkpoint', 'checked', 'queues', 'index', 'tables', 'raft'].map((name) => `apogee.${name}`),
 ]
 /** The files that Apache's users delete when a broker does not start. */
@@ -243,11 +250,8 @@ const DAMAGE: readonly Change[] = [
       circumstances: ['fault'],
       isPossible: has(path),
       apply({ host, volume }, { scene }) {
-        const rowsOf = (file: string): string =>
-          `${volume
-            .read(file)
-            .toString()
-            .match(/"(?:orders|rare)(?:@restarted.*?)?":\s*{[^}]*}/g)}`
+        const rowsOf = (file: string): string | undefined =>
+          volume.read(file).toString().match(CHECKED_ROWS)?.join()
         if (rowsOf(path) !== rowsOf(`${path}.bak`)) scene.ledger.note('forgotten')
         host.disk.overwrite(path, volume.read(path).fill(0))
       },
