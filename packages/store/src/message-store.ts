@@ -8,6 +8,7 @@ import { CONFIG_CHECKSUMS, ConfigChecksums } from './config-file/config-checksum
 import { ConfigFile } from './config-file/config-file.ts'
 import type { DamagePolicy } from './config-file/file-state.ts'
 import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
+import { FILLER_SIZE } from './consume-queue/layout.ts'
 import { DamageReport } from './damage-report.ts'
 import type { Scrub } from './integrity/scrub.ts'
 import { closeStore, openStore } from './lifecycle/open-store.ts'
@@ -223,7 +224,8 @@ export class MessageStore {
    * whose sends would otherwise be refused when many large messages come due at once.
    */
   isBusyForCopy(size: number): boolean {
-    return this.isBusy(Math.max(size, this.options.pendingBytesMax / 2))
+    // The size of a queue's filler would never fit.
+    return size !== FILLER_SIZE && this.isBusy(Math.max(size, this.options.pendingBytesMax / 2))
   }
 
   /**
