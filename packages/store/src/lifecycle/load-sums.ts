@@ -3,6 +3,7 @@ import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { checkFileSize } from '../consume-queue/check-file-size.ts'
 import type { QueueSums } from '../consume-queue/queue-sums.ts'
 import { type SavedStart, SavedStarts, savedStartOf } from '../consume-queue/saved-starts.ts'
+import { removeTree } from '../folders.ts'
 import type { RecoveryPlan } from '../recovery/plan-recovery.ts'
 import type { RecoveredLog } from '../recovery/recover-log.ts'
 import { endsDifferently, hasReturnedFiles } from './stale-files.ts'
@@ -90,4 +91,16 @@ export function keepEnds(
       queues.advance(topic, queueId, end, lastPlace + 1)
   }
   queues.setSavedStarts(null)
+}
+
+/**
+ * Restored files may be those of a deleted topic, and recovery replaces only the queues for which it finds records. The
+ * log still has all records of the later topic. Throws a DiskError.
+ */
+export function removeQueuesOfRecreated({ deps, files, options }: StoredParts): void {
+  const folder = `${options.root}/consumequeue`
+  for (const topic of deps.disk.list(folder)) {
+    if ((deps.deletedEnd?.(topic) ?? 0) > files.minOffset)
+      removeTree(deps.disk, `${folder}/${topic}`)
+  }
 }

@@ -10,7 +10,7 @@ import { planRecovery, type RecoveryPlan } from '../recovery/plan-recovery.ts'
 import { type RecoveredLog, type RecoverLogOptions, recoverLog } from '../recovery/recover-log.ts'
 import { storeTimeNow } from '../recovery/verify-record.ts'
 import { shortenLog } from '../shorten-log.ts'
-import { keepEnds, loadSums } from './load-sums.ts'
+import { keepEnds, loadSums, removeQueuesOfRecreated } from './load-sums.ts'
 import { LoweredCheckpoint } from './lowered-checkpoint.ts'
 import { indexFits } from './stale-files.ts'
 import { hasReplicas, type StoredParts } from './store-parts.ts'
@@ -129,6 +129,7 @@ export function recoverStore(
   queues.startFrom(plan.from)
   const lowered = new LoweredCheckpoint(parts, own)
   if (plan.whole) lowered.forQueues()
+  if (isStale) removeQueuesOfRecreated(parts)
   const ofFiles = [...lostFiles, ...zeroed].map(({ from, to }): LogRange => [from, to])
   const known = isStale ? [] : (own?.missing ?? [])
   for (const [from, to] of [...known, ...ofFiles]) queues.allowGaps(to - from)
