@@ -105,6 +105,8 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     beforeLoss: (ranges) => missingLog.add(isSingle() ? ranges : []),
     ...raftHooks,
   })
+  // A Raft group repairs the other tables from a snapshot, which has no deletions.
+  if (isRaft) store.configChecksums.lasting.add('deletedTopics.json')
   const committed: { ready: Ready } = { ready: (done) => done(true) }
   const ready: Ready = (done) => committed.ready(done)
   const common = { config, clock, disk, log, store, committed: ready, repairs: new TableRepairs() }

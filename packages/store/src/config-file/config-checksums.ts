@@ -49,6 +49,8 @@ export class ConfigChecksums {
   readonly kept: KeptFiles
   /** The names of the files that were restored, or saved by another broker. Filled by `wasFolderReplaced`. */
   readonly replaced: Set<string> = new Set()
+  /** The names of the files that are repaired even in a replaced folder. */
+  readonly lasting: Set<string> = new Set()
   /** See FileRecord.logEnd. */
   logEnd: () => number | undefined = () => undefined
   /** Whether the file was damaged when it was loaded, so that no ConfigFile can be verified. */
@@ -117,6 +119,7 @@ export class ConfigChecksums {
     const present = new Set(this.disk.list(folder))
     if (this.replaced.size === 0 && present.size > 0) return
     for (const [name, record] of this.records) {
+      if (this.lasting.has(name)) continue
       const isGone = present.size > 0 && !present.has(name) && !present.has(`${name}.bak`)
       this.record(name, isGone ? undefined : { ...record, copy: undefined })
     }
