@@ -128,9 +128,12 @@ export class RoleSwitch {
   }
 
   private async found(epoch: number, acceptsLoss: boolean): Promise<void> {
-    const { env, flush, log, store, topics } = this.deps
+    const { env, flush, ha, log, logBreaks, store, topics } = this.deps
     const { peers, standby } = this.parts
     const forkAt = standby!.commonEnd
+    // Consumers may have read the other side of a divergence.
+    for (const { hasCommonPart, slave } of ha.raft === null ? ha.conflicts.divergences : [])
+      logBreaks.addFork(hasCommonPart ? slave.from : 0, env.clock.wallMs())
     this.stopFollowing()
     setMark(topics, null)
     // A power failure must not leave a primary without the messages that it was promoted with.

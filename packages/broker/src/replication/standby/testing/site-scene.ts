@@ -185,7 +185,10 @@ export class SiteScene {
       role,
       identity: { replicaSetId: 'set' },
       store: Object.assign(this.store, { commitLog: log, replication, whenDurable }),
-      ha: Object.assign(this.ha, { slave: { stop: this.records('stop log copy') } }),
+      ha: Object.assign(this.ha, {
+        slave: { stop: this.records('stop log copy') },
+        conflicts: { divergences: [] },
+      }),
       slave: { stop: this.records('stop table copy') },
       files: { topics: { saveSoon: saveTables } },
       flush: async () => [await saveTables()].filter((error) => error !== null),
