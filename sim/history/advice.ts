@@ -115,6 +115,14 @@ async function promoteStandby(history: History, finding: Finding): Promise<void>
   for (const server of primary) server.resume()
 }
 
+/** A promoted broker that has lost its store is a standby again, by its settings. */
+function hasOnlyStandbys({ scene }: History): boolean {
+  const isStandby = ({ services }: Server): boolean => services?.siteFile.isStandby === true
+  return scene.brokerNames.some((name) =>
+    scene.brokers.every((one) => one.brokerName !== name || isStandby(one)),
+  )
+}
+
 const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [
     /resolve-divergence -b (\S+) --keep master` or/,
@@ -170,7 +178,11 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   ],
   [
     /`apogee standby switch` with the NameServers of the site that is to be/,
-    (history) => history.switchTo(history.scene.primary, false),
+    (history) => {
+      const { primary } = history.scene
+      if (!hasOnlyStandbys(history)) return history.switchTo(primary, false)
+      return history.switchTo(primary === 'a' ? 'b' : 'a', true)
+    },
   ],
   [
     /run `apogee standby resend`/,
@@ -213,6 +225,12 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
     },
   ],
   [/a restart of the broker clears this finding|missing changes, and restart the broker/, restart],
+  [
+    /If that site is lost, run `apogee standby switch --accept-loss`/,
+    async (history, { site }) => {
+      if (hasOnlyStandbys(history)) await history.switchTo(site, true)
+    },
+  ],
   [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
 ]
 

@@ -42,11 +42,18 @@ const EXEMPTIONS: readonly Exemption[] = [
     applies: ({ ledger }, { consumer }) => consumer === 'late' && ledger.has('unmounted'),
   },
   {
+    allows: 'a consumer has skipped messages',
+    reason:
+      'The operator has supplied an offset table from before the recreation of the topic, after deleting the files that tell it from a hand-written one.',
+    applies: ({ ledger }, { consumer }) =>
+      consumer === 'restarted' && ledger.has('older offsets') && ledger.has('no config'),
+  },
+  {
     allows: 'a deleted message is served',
     reason:
       'The record of the deletion has expired with the messages, which the operator has then put back.',
-    applies: ({ ledger }) =>
-      ledger.has('older log') && [...ledger.messages.values()].some(({ isExpired }) => isExpired),
+    applies: ({ brokers, ledger }) =>
+      ledger.has('older log') && brokers.some(({ services }) => services?.deleted.size === 0),
   },
 ]
 

@@ -20,6 +20,7 @@ export interface Sent {
  * - `gap`: such a file was a part of the commit log.
  * - `unmounted`: a broker has run without its commit log, which has returned later.
  * - `older log`: an older copy of the commit log has replaced the current one.
+ * - `older offsets`, `no config`: the offset table was replaced by an older one, and the folder of the tables was deleted.
  * - `forgotten`: such a file was another one, and had no equal copy beside it.
  * - `rollback`: a whole store was replaced by an empty or older one.
  * - `failover`: a replica or site took over that may have lagged.
@@ -30,6 +31,8 @@ export interface Sent {
 export type Circumstance =
   | 'fault'
   | 'gap'
+  | 'older offsets'
+  | 'no config'
   | 'older log'
   | 'unmounted'
   | 'forgotten'

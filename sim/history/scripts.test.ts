@@ -31,6 +31,7 @@ describe('a replica keeps the messages that its master has lost', () => {
 })
 
 describe('damage hides no valid record', () => {
+  history('single', 'aged', ['put back the older commitlog of a0', 'delete config of a0'])
   history('raft', 'filled', [
     'stop all',
     ...['a0', 'a1', 'a2'].map((one) => `delete commitlog of ${one}`),
@@ -63,6 +64,12 @@ describe('offsets and deletions stay', () => {
   history('async', 'degraded', ['consume', 'zero config/consumerOffset.json of a0'])
   history('single', 'filled', ['delete the topic on Apache'])
   history('single', 'aged', ['delete lock of a0'])
+  history('raft', 'aged', ['put back the older config of a0'])
+  history('async', 'aged', [
+    'put back the older consumequeue of a0',
+    'put back the older commitlog of a0',
+  ])
+  history('single+standby', 'filled', ['give a0 an empty volume', 'send'], { keepsMaster: false })
   history('async', 'aged', ['kill a0', 'consume'])
   history('async', 'filled', [
     'kill a0',

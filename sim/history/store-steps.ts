@@ -40,6 +40,13 @@ const TABLES = [
   'site',
 ]
 
+const REVERTED: Readonly<Record<string, readonly Circumstance[]>> = {
+  commitlog: ['gap', 'older log'],
+  consumequeue: ['forgotten'],
+  config: ['forgotten'],
+  'config/consumerOffset.json': ['forgotten', 'older offsets'],
+}
+
 interface Change {
   /** `%` stands for the server. */
   readonly text: string
@@ -150,11 +157,11 @@ const VOLUME_CHANGES: readonly Change[] = [
       server.lockId = server.newLockId()
     },
   },
-  ...['commitlog', 'consumequeue', 'config', 'config/consumerOffset.json'].map(
-    (entry): Change => ({
+  ...Object.entries(REVERTED).map(
+    ([entry, circumstances]): Change => ({
       text: `put back the older ${entry} of %`,
       kind: 'revert',
-      circumstances: entry === 'commitlog' ? ['fault', 'gap', 'older log'] : ['fault', 'forgotten'],
+      circumstances: ['fault', ...circumstances],
       isPossible: (server) =>
         hasSnapshot(server) && server.snapshot!.volume.disk.exists(`${ROOT}/${entry}`),
       apply: ({ snapshot, volume }) => volume.copyFrom(snapshot!.volume, `${ROOT}/${entry}`),
@@ -181,7 +188,7 @@ function deletion(what: string, entries: readonly string[], kind = 'delete'): Ch
   return {
     text: `delete ${what} of %`,
     kind,
-    circumstances: ['fault', 'forgotten'],
+    circumstances: ['fault', 'forgotten', ...(what === 'config' ? ['no config' as const] : [])],
     isPossible: (server) => entries.some((entry) => has(`${ROOT}/${entry}`)(server)),
     apply({ volume }) {
       for (const entry of entries) volume.remove(`${ROOT}/${entry}`)
