@@ -100,3 +100,20 @@ test('a master without queue checksums starts without its slave only if the loss
   await assertQueueIsWhole(pair)
   await pair.stop()
 })
+
+test('the messages before a damaged one are served while its only copy is on a slave that is down', async () => {
+  const pair = await new ReplicaPair(7).start()
+  const { cluster, master, slave } = pair
+  for (const text of ['intact', 'damaged']) await pair.send(text)
+  await pair.untilSame()
+  const position = master.services.store.positionOf('orders', 0, 1)
+  await slave.stop()
+  await master.stop()
+  master.simHost.disk.corrupt('/store/commitlog/00000000000000000000', position + 90, 0xff)
+  await master.start()
+  await cluster.pass(5000)
+  deepEqual(textsOf(await pair.pull(master, 0)), ['intact'])
+  await slave.start()
+  deepEqual(textsOf(await pair.pull(master, 1)), ['damaged'])
+  await pair.stop()
+})

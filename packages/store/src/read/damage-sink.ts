@@ -18,5 +18,6 @@ export interface FailedRead {
 /** The part of the RepairQueue that readers use. */
 export interface DamageSink {
   report(from: number, to: number, cause: FailedRead): Promise<void> | null
+  endsSoon(repairing: Promise<void>): Promise<boolean>
   reportUnit(about: QueuePosition): void
 }

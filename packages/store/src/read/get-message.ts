@@ -88,6 +88,7 @@ export class GetResult {
   private failure: DiskError | null = null
   /** Whether the units were compared with the log, so that a mismatch is the fault of the record. */
   private areUnitsVerified = false
+  private isRepairSlow = false
 
   constructor(deps: ReadDeps, release: (result: GetResult) => void) {
     this.deps = deps
@@ -398,8 +399,13 @@ export class GetResult {
       this.reader.copy(offset, bytes.length, bytes, 0, this.chosen.pins)
       const read = { message, rejected: crc32(bytes) }
       const repairing = deps.repairs.report(offset, offset + bytes.length, read)
+      if (repairing !== null && kept > 0 && this.isRepairSlow) {
+        this.chosen.indexes[kept] = unit
+        this.endStepBefore(kept)
+        return true
+      }
       if (repairing !== null) {
-        void repairing.then(this.chooseAgain)
+        void this.awaitRepair(repairing, kept > 0)
         return false
       }
     }
@@ -407,7 +413,10 @@ export class GetResult {
     return true
   }
 
-  private readonly chooseAgain = (): void => {
+  /** The records before a damaged one do not wait for a replica that is down. */
+  private async awaitRepair(repairing: Promise<void>, hasEarlier: boolean): Promise<void> {
+    if (hasEarlier) this.isRepairSlow = !(await this.deps.repairs.endsSoon(repairing))
+    else await repairing
     this.chosen.unpin()
     this.count = this.bytes = 0
     this.stepEnd = this.stepStart
@@ -491,6 +500,7 @@ export class GetResult {
     this.done = ignore
     this.failure = null
     this.areUnitsVerified = false
+    this.isRepairSlow = false
     this.release(this)
   }
 }

@@ -1,5 +1,5 @@
 import { assert } from '@apogee/base'
-import { type DiskError, sleep, type Timer } from '@apogee/env'
+import { type DiskError, sleep, type Timer, within } from '@apogee/env'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { FailedRead, QueuePosition } from '../read/damage-sink.ts'
 import { type LostMessagesDeps, nameLostMessages } from './lost-messages.ts'
@@ -125,6 +125,16 @@ export class RepairQueue {
       this.retrySoon()
     }
     return null
+  }
+
+  /** Resolves to whether a repair that `report` has returned ends in the time that a responding replica needs. */
+  endsSoon(repairing: Promise<void>): Promise<boolean> {
+    return within(
+      this.deps.clock,
+      SILENT_AGAIN_MS,
+      repairing.then(() => true),
+      false,
+    )
   }
 
   /** Reports a queue entry that points to a place where no record can be. */
