@@ -1,4 +1,4 @@
-import { type ApogeeError, isMalformed, readInt32 } from '@apogee/base'
+import { isMalformed, readInt32 } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   CopyRangeResponseHeader,
@@ -16,7 +16,7 @@ import { acknowledgedRanges } from '../config/acknowledged-losses.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
-import { IDENTITY_WRONG } from '../peers/addressee.ts'
+import { isOfOtherReplicaSet } from '../peers/addressee.ts'
 import { queryMembers } from '../peers/queries.ts'
 import type { RaftMember } from './raft/raft-member.ts'
 import { type ReplicaState, UNNAMED } from './replica-state.ts'
@@ -28,6 +28,16 @@ const LARGE_BYTES = 64 << 10
 const LARGE_TIMEOUT_MS = 5000
 /** How many slaves are asked at most. */
 const SLAVES_MAX = 8
+
+type Answer = Pick<Response, 'body' | 'code' | 'fields' | 'remark'>
+
+/** Stands for the response of a broker of this name that has another log. */
+const NO_COPY: Answer = {
+  code: ResponseCode.SYSTEM_ERROR,
+  remark: 'the broker belongs to another replica set',
+  fields: new Map(),
+  body: Buffer.alloc(0),
+}
 
 export type ViewHeader = HeaderInput<typeof ViewMessageRequestHeader>
 
@@ -72,7 +82,7 @@ export class RecordCopies {
   /** See FetchCopy. */
   readonly fetch: FetchCopy = async (offset, size, isUsable) => {
     let from = Number.POSITIVE_INFINITY
-    const isWanted = ({ body, fields }: Response): boolean => {
+    const isWanted = ({ body, fields }: Answer): boolean => {
       if (isUsable(body)) return true
       const header = decodeHeader(CopyRangeResponseHeader, fields)
       const copyFrom = isMalformed(header) ? null : header.copyFrom
@@ -94,7 +104,7 @@ export class RecordCopies {
   private async askAll(
     header: ViewHeader,
     timeoutMs: number,
-    isWanted: (answer: Response) => boolean,
+    isWanted: (answer: Answer) => boolean,
   ): Promise<{ copy: Uint8Array | null; silent: number }> {
     const answered = new Map<string, boolean>()
     const askEach = async (
@@ -133,21 +143,16 @@ export class RecordCopies {
   }
 
   /** Resolves to null when the broker does not answer, or cannot look for the record now. */
-  ask(address: string, header: ViewHeader, timeoutMs: number): Promise<Response | null> {
-    return this.invoke(address, header, timeoutMs).catch(() => null)
-  }
-
-  private async invoke(
-    address: string,
-    header: ViewHeader,
-    timeoutMs: number,
-  ): Promise<Response | null> {
+  async ask(address: string, header: ViewHeader, timeoutMs: number): Promise<Answer | null> {
     if (address === '') return null
     const fields = encodeHeader(ViewMessageRequestHeader, header)
     const request = { code: RequestCode.VIEW_MESSAGE_BY_ID, fields }
-    const answer = await this.deps.replicas.invoke(address, request, timeoutMs)
+    const answer = await this.deps.replicas
+      .invoke(address, request, timeoutMs)
+      .catch((error: Error) => (isOfOtherReplicaSet(error) ? NO_COPY : null))
     const isPutOff =
-      answer.code === ResponseCode.SERVICE_NOT_AVAILABLE || answer.code === ResponseCode.SYSTEM_BUSY
+      answer?.code === ResponseCode.SERVICE_NOT_AVAILABLE ||
+      answer?.code === ResponseCode.SYSTEM_BUSY
     return isPutOff ? null : answer
   }
 
@@ -195,15 +200,11 @@ export class RecordCopies {
     return slaves.filter((address) => this.slaveIds.get(address) !== this.config.values.brokerId)
   }
 
-  /** Resolves to null if the master does not answer. A master of another replica set has no copy. */
+  /** Resolves to null if the master does not answer. */
   private async askMaster(header: ViewHeader): Promise<{ record: Uint8Array | null } | null> {
     const [master = ''] = await this.holders()
-    try {
-      const answer = await this.invoke(master, header, TIMEOUT_MS)
-      return answer && { record: answer.code === ResponseCode.SUCCESS ? answer.body : null }
-    } catch (error) {
-      return (error as ApogeeError).code === IDENTITY_WRONG ? { record: null } : null
-    }
+    const answer = await this.ask(master, header, TIMEOUT_MS)
+    return answer && { record: answer.code === ResponseCode.SUCCESS ? answer.body : null }
   }
 
   /**
