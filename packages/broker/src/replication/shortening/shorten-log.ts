@@ -5,6 +5,7 @@ import { isSystemGroup } from '@apogee/protocol'
 import { discardClosedLog, type MessageStore, truncateClosedLog } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followFileSize } from '../../persist/file-sizes.ts'
+import { lowerLostOffsets } from '../../position/lost-offsets.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import type { MetadataOwners, ReplicaOwners } from '../replica-owners.ts'
@@ -95,6 +96,9 @@ function fitTables(plan: ShorteningPlan, { end, role }: LogFacts, deps: Shorteni
     logBreaks.addFork(plan.forkAt, env.clock.wallMs())
     // These offsets count messages of this side, and must not reach the master.
     slaveOffsets.clear()
+    // The queues of a discarded log are filled again before that start looks at them.
+    if (plan.end === null && !plan.dropsTables)
+      lowerLostOffsets(deps, committedOffsets(deps), plan.forkAt)
   }
   if (plan.forkAt !== null || plan.dropsProgress) deletedGroups.clear()
   if (plan.end === null && role !== 'member') deleted.fit(end, end)
@@ -108,6 +112,12 @@ function fitTables(plan: ShorteningPlan, { end, role }: LogFacts, deps: Shorteni
       if (isSystemGroup(group)) offsets.removeTable(topic, group)
   }
   if (plan.dropsTables) discardTables(deps)
+}
+
+function committedOffsets({ offsets }: MetadataOwners): Parameters<typeof lowerLostOffsets>[1] {
+  return [...offsets.all()].flatMap(({ group, offsets: queues, topic }) =>
+    [...queues.entries()].map(([queueId, offset]) => ({ group, topic, queueId, offset })),
+  )
 }
 
 async function changeFiles(
