@@ -353,8 +353,8 @@ export class PositionGuard {
   private applies(one: LogBreak, position: Position, committed: number): boolean {
     const { consumers, role, store } = this.deps
     const { group, request } = position
-    // Tail recovery has compared the log with those of the slaves.
-    if (one.kind !== 'loss' && role.hasReplicas) return false
+    // Tail recovery has compared the log with those of the slaves, unless none has filled an empty one.
+    if (one.kind !== 'loss' && role.hasReplicas && one.position > 0) return false
     if (this.isPush(position)) {
       if (one.kind === 'loss' || one.position > 0 || position.finished >= 0) return true
       // On a new store, a consumer that commits nothing may have been given its offsets, unless it is older than the store.
