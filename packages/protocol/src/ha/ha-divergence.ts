@@ -52,7 +52,8 @@ export function divergenceHint(brokerName: string): string {
 }
 
 function partText({ countedTo, end, firstMs, from, lastMs, messages }: HaLogPart): string {
-  const count = `${countedTo < end ? 'at least ' : ''}${messages} message${messages === 1 ? '' : 's'}`
+  const counted = `${countedTo < end ? 'at least ' : ''}${messages} message${messages === 1 ? '' : 's'}`
+  const count = countedTo === from && from < end ? 'an unknown number of messages' : counted
   const times = messages === 0 ? '' : `, stored ${timeText(firstMs)} to ${timeText(lastMs)}`
   return `${count} (${end - from} bytes from offset ${from}${times})`
 }

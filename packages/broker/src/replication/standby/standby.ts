@@ -181,7 +181,9 @@ export class Standby {
 function diverged(brokerName: string, canBePromoted: boolean): SiteProblem {
   const advice = [
     ...(canBePromoted
-      ? ["To keep the standby's, stop the primary and run `apogee standby switch --accept-loss`."]
+      ? [
+          "To keep the standby's, stop the primary and run `apogee standby switch --accept-loss`. If its store was lost, start it with standbyOf.",
+        ]
       : []),
     `To keep the primary's, run \`apogee broker resolve-divergence -b ${shellWord(brokerName)} --keep master\` with the NameServers of the standby site.`,
     "The other side's messages are saved, and can be resent",
