@@ -49,6 +49,13 @@ const EXEMPTIONS: readonly Exemption[] = [
       consumer === 'restarted' && ledger.has('older offsets') && ledger.has('no config'),
   },
   {
+    allows: 'a consumer has skipped messages',
+    reason:
+      'The master has lost the list of its replicas, so it did not know that one with a copy was down when the group read.',
+    applies: ({ ledger }, { consumer }) =>
+      consumer === 'late' && ledger.has('fault') && ledger.has('rollback', 'no config'),
+  },
+  {
     allows: 'a deleted message is served',
     reason:
       'The record of the deletion has expired with the messages, which the operator has then put back.',

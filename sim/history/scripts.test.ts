@@ -31,6 +31,7 @@ describe('a replica keeps the messages that its master has lost', () => {
 })
 
 describe('damage hides no valid record', () => {
+  history('async', 'degraded', ['delete config of a0', 'flip a bit in the last message of a1'])
   history('single', 'aged', ['put back the older commitlog of a0', 'delete config of a0'])
   history('raft', 'filled', [
     'stop all',
@@ -45,11 +46,7 @@ describe('damage hides no valid record', () => {
     'flip a bit in the first message of a0',
     'delete apogee.queues of a0',
   ])
-  history('async', 'degraded', [
-    'flip a bit in the last message of a0',
-    'delete checkpoint of a0',
-    'send',
-  ])
+  history('async', 'degraded', ['flip a bit in the last message of a0', 'delete checkpoint of a0'])
 })
 
 describe('a switch back after a disaster skips nothing', () => {
@@ -61,10 +58,14 @@ describe('a switch back after a disaster skips nothing', () => {
 
 describe('offsets and deletions stay', () => {
   history('single', 'filled', ['unmount the log of a0', 'consume', 'check the store of a0'])
-  history('async', 'degraded', ['consume', 'zero config/consumerOffset.json of a0'])
+  history('async', 'degraded', ['consume', 'stop a0', 'zero config/consumerOffset.json of a0'])
   history('single', 'filled', ['delete the topic on Apache'])
   history('single', 'aged', ['delete lock of a0'])
   history('raft', 'aged', ['put back the older config of a0'])
+  history('async', 'alone', ['give a0 an empty volume', 'send'])
+  history('async', 'degraded', ['send', 'promote a1', 'send', 'consume', 'recreate the topic'], {
+    keepsMaster: false,
+  })
   history('async', 'aged', [
     'put back the older consumequeue of a0',
     'put back the older commitlog of a0',
