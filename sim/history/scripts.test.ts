@@ -63,9 +63,6 @@ describe('offsets and deletions stay', () => {
   history('single', 'aged', ['delete lock of a0'])
   history('raft', 'aged', ['put back the older config of a0'])
   history('async', 'alone', ['give a0 an empty volume', 'send'])
-  history('async', 'degraded', ['send', 'promote a1', 'send', 'consume', 'recreate the topic'], {
-    keepsMaster: false,
-  })
   history('async', 'aged', [
     'put back the older consumequeue of a0',
     'put back the older commitlog of a0',

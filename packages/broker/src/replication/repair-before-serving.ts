@@ -46,7 +46,7 @@ export async function repairBeforeServing(
 }
 
 /**
- * Resolves like `start`, whose reads of the log wait for the replicas that may have a copy of a damaged record. Rejects with
+ * Resolves like `start`, whose reads wait for the replicas that may have a copy of a damaged record. Rejects with
  * STORE_REPAIR_PENDING once a read has waited for READ_WAIT_MS without any repair.
  */
 export async function unlessRepairStalls<T>(

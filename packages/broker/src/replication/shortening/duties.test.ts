@@ -36,6 +36,9 @@ class Scene {
     maxPhysicalOffset: 500,
     lastStoreTimestamp: 0,
     hasQueuedMessages: true,
+    minOffset: () => 0,
+    maxOffset: () => 5,
+    positionOf: (_topic: string, _queueId: number, offset: number) => offset * 100,
   }
   readonly deps: Deps
 
@@ -91,6 +94,7 @@ class Scene {
     const rows = ['g', 'CID_RMQ_SYS_TRANS'].map((group) => ({
       group,
       topic: 'orders',
+      offsets: new Map([[0, 5]]),
     }))
     return {
       deleted: {
@@ -99,9 +103,10 @@ class Scene {
       },
       deletedGroups: { clear: () => add('clear deleted groups') },
       logBreaks: { addFork: (at: number) => add(`fork at ${at}`) },
-      slaveOffsets: { clear: () => add('clear held offsets') },
+      slaveOffsets: { clear: () => add('clear held offsets'), among: () => [] },
       offsets: {
         all: () => rows,
+        merge: (entries: unknown) => add(`merge ${JSON.stringify(entries)}`),
         removeTable: (_topic: string, group: string) => add(`remove ${group}`),
         replaceAll: (all: unknown) => add(`offsets ${JSON.stringify(all)}`),
       },
@@ -160,6 +165,16 @@ test('a master keeps its progress, and also saves what it appended while it stop
   await it.run({ cause: 'chosen', at: 300 })
   deepEqual(it.calls, [...FORK, 'clear deleted groups', STOP])
   deepEqual([it.saved, it.disk.list('/store/config')], [['300-9000-kept.log 300'], []])
+})
+
+test('a master that discards its whole log first lowers the offsets to the fork', async () => {
+  const it = new Scene('master')
+  it.deletions.set('other', 400)
+  await it.run({ cause: 'chosen', at: 300 })
+  deepEqual(it.calls.slice(0, 3), [
+    ...FORK,
+    'merge [{"group":"g","topic":"orders","offsets":[[0,3]]}]',
+  ])
 })
 
 test('a slave that an operator has overruled starts over with the tables of its master', async () => {
