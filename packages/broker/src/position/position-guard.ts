@@ -353,8 +353,9 @@ export class PositionGuard {
   private applies(one: LogBreak, position: Position, committed: number): boolean {
     const { consumers, role, store } = this.deps
     const { group, request } = position
-    // Tail recovery has compared the log with those of the slaves, unless none has filled an empty one.
-    if (one.kind !== 'loss' && role.hasReplicas && one.position > 0) return false
+    // Tail recovery has compared the log with those of the slaves. An empty master may have started without them.
+    const isUncompared = one.position === 0 && !role.isElected && request !== 'handover'
+    if (one.kind !== 'loss' && role.hasReplicas && !isUncompared) return false
     if (this.isPush(position)) {
       if (one.kind === 'loss' || one.position > 0 || position.finished >= 0) return true
       // On a new store, a consumer that commits nothing may have been given its offsets, unless it is older than the store.
