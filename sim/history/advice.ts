@@ -186,7 +186,9 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   ],
   [
     /run `apogee standby resend`/,
-    async ({ oracle, producer, scene }, { site }) => {
+    async (history, { site }) => {
+      const { oracle, producer, scene } = history
+      if (hasOnlyStandbys(history)) await history.switchTo(site, true)
       for await (const { problems, records } of scene.admin(site).standby.resend()) {
         for (const { message } of problems) {
           const [, name, topic] = /^(\S+) stopped .* has no topic (\S+)/.exec(message) ?? []

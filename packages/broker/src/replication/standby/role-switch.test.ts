@@ -250,3 +250,32 @@ test('a standby first truncates what the promoted broker lacks', async () => {
     match(await refusal(it), /changing its role/)
   }
 })
+
+test('a diverged standby records the fork when it is promoted', async () => {
+  for (const [hasCommonPart, fork] of [
+    [true, 'fork at 300'],
+    [false, 'fork at 0'],
+  ] as const) {
+    const it = new SiteScene(STANDBY)
+    it.divergences.push({ hasCommonPart, slave: { from: 300 } })
+    equal(await it.outcome(it.roles.promote(true)), null)
+    equal(it.calls[0], fork)
+  }
+})
+
+test('two notes of a missed switch leave a returning member a standby until its restart', async () => {
+  const it = new SiteScene({ role: 'primary', epoch: 1, otherSites: ['other'] })
+  const learn = (): Promise<void> => it.roles.learn({ ...LATER, role: 'primary' }, true)
+  await it.outcome(Promise.all([learn(), learn()]))
+  deepEqual([it.state.role, it.state.epoch], ['standby', 3])
+})
+
+test('a store without an identity learns a switch only from its own site', async () => {
+  for (const isSameSite of [true, false]) {
+    const it = new SiteScene({ role: 'primary' })
+    it.identity.replicaSetId = null
+    const note = { ...LATER, role: isSameSite ? 'standby' : 'primary' } as const
+    await it.outcome(it.roles.learn(note, isSameSite))
+    equal(it.state.role, isSameSite ? 'standby' : 'primary')
+  }
+})

@@ -83,6 +83,8 @@ export class SiteScene {
   readonly log = { appended: LOG_END as number, confirmed: LOG_END as number, isSealed: false }
   readonly store = { hasQueuedMessages: true, lastStoreTimestamp: 7 }
   readonly role = { isMaster: true }
+  readonly identity: { replicaSetId: string | null } = { replicaSetId: 'set' }
+  readonly divergences: { hasCommonPart: boolean; slave: { from: number } }[] = []
   readonly ha: { raft: FakeRaft | null } = { raft: null }
   readonly peers: Record<'local' | 'remote', string[]> = { local: [], remote: ['remote'] }
   readonly standby = { commonEnd: LOG_END as number }
@@ -183,11 +185,12 @@ export class SiteScene {
       siteFile,
       topics,
       role,
-      identity: { replicaSetId: 'set' },
+      identity: this.identity,
+      logBreaks: { addFork: (at: number) => calls.push(`fork at ${at}`) },
       store: Object.assign(this.store, { commitLog: log, replication, whenDurable }),
       ha: Object.assign(this.ha, {
         slave: { stop: this.records('stop log copy') },
-        conflicts: { divergences: [] },
+        conflicts: { divergences: this.divergences },
       }),
       slave: { stop: this.records('stop table copy') },
       files: { topics: { saveSoon: saveTables } },
