@@ -23,6 +23,8 @@ import {
 
 const TOPICS = RequestCode.GET_ALL_TOPIC_CONFIG
 const GROUPS = RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG
+/** Apache's slave learns of its master at a registration, every 30 s, and copies the topics up to a minute later. */
+const SLAVE_WAIT_MS = 150_000
 const KEPT = labels('kept', 3)
 
 async function runOn(site: Site, product: 'apogee' | '4.9' | '5.5'): Promise<void> {
@@ -108,7 +110,7 @@ describe('after a rollback', { concurrency: 2 }, () => {
         sent.push(`order-${sent.length}`)
         await site.send(sent.slice(-1))
         await commit(master, sent.length)
-        await eventually(async () => deepEqual(await served(slave), sent))
+        await eventually(async () => deepEqual(await served(slave), sent), 100, SLAVE_WAIT_MS)
         if (product !== '5.5')
           await eventually(async () => equal(await committed(slave), sent.length))
         if (product === 'apogee') await assertNothingReported(site)

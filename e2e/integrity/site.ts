@@ -147,10 +147,11 @@ export function apogee(...words: string[]): Promise<CommandResult> {
 export async function eventually(
   assertions: () => Promise<void> | void,
   pollMs = 100,
+  waitMs: number = WAIT_MS,
 ): Promise<void> {
   await until(
     'the expected state',
-    WAIT_MS,
+    waitMs,
     async () => {
       await assertions()
       return true
