@@ -65,7 +65,14 @@ export class History {
       isExpired,
     ])
     const positions = consumers.map((one) => [...one.positions])
-    const text = JSON.stringify([servers, messages, positions, [...scene.cuts], scene.primary])
+    const text = JSON.stringify([
+      servers,
+      messages,
+      positions,
+      [...scene.cuts],
+      scene.primary,
+      scene.apacheRuns,
+    ])
     return createHash('sha256').update(text).digest('hex').slice(0, 16)
   }
 

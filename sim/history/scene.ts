@@ -34,6 +34,8 @@ export class Scene extends ServerWorld {
   readonly backups: BackupMachine
   /** The site that the operator has last switched to. */
   primary: SiteName = 'a'
+  /** How often Apache's broker has run on the stores. */
+  apacheRuns = 0
   /** The names of the links that are cut. */
   readonly cuts: Set<string> = new Set()
   private readonly admins = new Map<SiteName, Admin>()

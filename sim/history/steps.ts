@@ -286,6 +286,7 @@ const APACHE_STEPS: readonly Step[] = [null, 'orders'].map((topic) => ({
     const masters = scene.servers.filter(({ isMaster }) => isMaster)
     await scene.stop(...scene.servers)
     for (const { volume } of scene.brokers) runApache(volume, topic)
+    scene.apacheRuns++
     if (topic !== null) for (const master of masters) history.topicDeleted(master, topic, true)
     for (const server of scene.servers) server.resume()
   },
