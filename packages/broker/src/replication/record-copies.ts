@@ -121,13 +121,13 @@ export class RecordCopies {
       }
       return null
     }
-    const listed: string[][] = []
     let copy = await askEach([this.lastSource ?? [], ...this.connected.values()].flat())
-    for (const list of [() => this.holders(), () => this.siblings()]) {
-      if (copy !== null) return { copy, silent: 0 }
-      listed.push(await list())
-      copy = await askEach(listed.at(-1)!)
-    }
+    if (copy !== null) return { copy, silent: 0 }
+    const holders = await this.holders()
+    copy = await askEach(holders)
+    if (copy !== null) return { copy, silent: 0 }
+    const siblings = await this.siblings()
+    copy = await askEach(siblings)
     if (copy !== null) return { copy, silent: 0 }
     const { former, standbys } = await this.otherSite()
     const { forkAt } = this.deps.siteFile.state
@@ -135,10 +135,10 @@ export class RecordCopies {
     const copyEnd = Math.min(header.copyEnd ?? forkAt, forkAt)
     copy = (await askEach(standbys)) ?? (await askEach(sharing, { ...header, copyEnd }))
     if (copy !== null) return { copy, silent: 0 }
-    const silent = [...listed.flat(), ...standbys, ...sharing].filter(
+    const silent = [...holders, ...siblings, ...standbys, ...sharing].filter(
       (address) => answered.get(address) !== true,
     )
-    const unlisted = this.unlistedCount(header.offset, listed[0]!, [...standbys, ...former])
+    const unlisted = this.unlistedCount(header.offset, holders, [...standbys, ...former])
     return { copy, silent: silent.length + unlisted }
   }
 
