@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib'
 import { assert, readInt32 } from '@apogee/base'
 import { inspectRecord, RECORD_BLANK_MIN_SIZE, RECORD_MIN_SIZE, RecordView } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
-import { holeEndOf } from '../commit-log/hole-record.ts'
+import { HEAD_BYTES, holeEndOf } from '../commit-log/hole-record.ts'
 import { judgeRecord } from '../commit-log/judge-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { isTorn } from '../commit-log/plausible-record.ts'
@@ -163,6 +163,9 @@ export class RangeRepair {
       const record = rest.subarray(0, Math.max(0, readInt32(rest, 0)))
       const fits = offset + record.length <= Math.min(range.to, fileEnd)
       if (!fits || !this.isCopy(record, offset)) break
+      // Such a copy is of a log that has diverged. Not even a hole record could fill the rest.
+      const left = range.to - offset - record.length
+      if (!isOwn && range.to < fileEnd && left > 0 && left < HEAD_BYTES) break
       // Recovery skips records with zeros in their properties, although their body checksums match.
       const mayBeTorn =
         isOwn && isConfirmed(range) && !checked.requiresTrailer(offset, record.length)
