@@ -47,6 +47,11 @@ describe('damage hides no valid record', () => {
     'delete apogee.queues of a0',
   ])
   history('async', 'degraded', ['flip a bit in the last message of a0', 'delete checkpoint of a0'])
+  history('async', 'promoted', ['roll a1 back to its snapshot', 'delete commitlog of a1'])
+  history('async+standby', 'aged', ['empty the test cluster', 'delete checkpoint of a0'], {
+    seed: 6017,
+    keepsMaster: false,
+  })
 })
 
 describe('a switch back after a disaster skips nothing', () => {

@@ -30,6 +30,7 @@ export {
   ROOM_MESSAGES,
   ROOM_RESERVE,
 } from './commit-log/commit-log-options.ts'
+export { holeEndOf } from './commit-log/hole-record.ts'
 export { judgeRecord } from './commit-log/judge-record.ts'
 export { RECORD_SIZE_MAX } from './commit-log/plausible-record.ts'
 export { RecordDraft } from './commit-log/record-draft.ts'

@@ -17,7 +17,7 @@ import {
   trailerHolds,
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, refuse, succeedWith, success } from '@apogee/remoting'
-import { judgeRecord, type MessageStore, ReadFor } from '@apogee/store'
+import { holeEndOf, judgeRecord, type MessageStore, ReadFor } from '@apogee/store'
 
 interface SavedTailsDeps {
   readonly disk: Disk
@@ -104,7 +104,8 @@ async function readPage(deps: SavedTailsDeps, tail: SavedTail, offset: number): 
   while (at < bytes.length) {
     const verdict = judgeRecord(rules, offset + at, view, bytes, at)
     if (verdict === 'short' && at > 0 && bytes.length < left) break
-    if (verdict === 'intact') records.push(bytes.subarray(at, at + view.totalSize))
+    if (verdict === 'intact' && holeEndOf(bytes, view) < 0)
+      records.push(bytes.subarray(at, at + view.totalSize))
     const isDamaged = verdict !== 'intact' && verdict !== 'padding'
     // A record contains its own offset, so the next one can be found after damage.
     if (isDamaged) damagedBytes++
