@@ -413,10 +413,12 @@ export class GetResult {
     return true
   }
 
-  /** The records before a damaged one do not wait for a replica that is down. */
+  /** While a replica is down, the records before the damaged one are served, and a consumer is told to ask again. */
   private async awaitRepair(repairing: Promise<void>, hasEarlier: boolean): Promise<void> {
-    if (hasEarlier) this.isRepairSlow = !(await this.deps.repairs.endsSoon(repairing))
+    if (hasEarlier || this.query.group !== undefined)
+      this.isRepairSlow = !(await this.deps.repairs.endsSoon(repairing))
     else await repairing
+    if (this.isRepairSlow && !hasEarlier && this.query.group !== undefined) return this.retryLater()
     this.chosen.unpin()
     this.count = this.bytes = 0
     this.stepEnd = this.stepStart

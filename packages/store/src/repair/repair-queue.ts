@@ -58,6 +58,7 @@ export class RepairQueue {
   /** The repairs that readers wait for, and those that they may still start until `untilMs`, by the record's offset. */
   private readonly awaited = new Map<number, Promise<void>>()
   private readonly budgets = new Map<number, { left: number; untilMs: number }>()
+  private readonly ends = new WeakMap<Promise<void>, Set<() => void>>()
   private readonly units = new Set<string>()
   private timer: Timer | null = null
   private retryMs = RETRY_MIN_MS
@@ -129,11 +130,20 @@ export class RepairQueue {
 
   /** Resolves to whether a repair that `report` has returned ends in the time that a responding replica needs. */
   endsSoon(repairing: Promise<void>): Promise<boolean> {
-    return within(
-      this.deps.clock,
-      SILENT_AGAIN_MS,
-      repairing.then(() => true),
-      false,
+    // A promise keeps its listeners, and consumers ask again for as long as the replica is down.
+    if (!this.ends.has(repairing)) {
+      const listeners = new Set<() => void>()
+      this.ends.set(repairing, listeners)
+      void repairing.then(() => {
+        for (const listener of listeners) listener()
+      })
+    }
+    const listeners = this.ends.get(repairing)!
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    const listener = (): void => resolve(true)
+    listeners.add(listener)
+    return within(this.deps.clock, SILENT_AGAIN_MS, promise, false).finally(() =>
+      listeners.delete(listener),
     )
   }
 
