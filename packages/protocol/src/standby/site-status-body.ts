@@ -6,12 +6,15 @@ import {
   long,
   name,
   nullable,
+  optional,
   record,
   text,
 } from '../body/codec.ts'
-import type { SiteStatus, StandbyLag, StandbyReport } from './site-status.ts'
+import type { SiteProblem, SiteStatus, StandbyLag, StandbyReport } from './site-status.ts'
 
 const Lag = record<StandbyLag>({ ms: double(), messages: nullable(double()), isEstimate: bool() })
+
+const Problem = record<SiteProblem>({ code: text(), message: text() })
 
 export const SiteStatusBody: BodyCodec<SiteStatus> = record<SiteStatus>({
   role: name(['primary', 'standby'], 'standby'),
@@ -26,5 +29,7 @@ export const SiteStatusBody: BodyCodec<SiteStatus> = record<SiteStatus>({
   lag: nullable(Lag),
   standbys: list(record<StandbyReport>({ address: text(), isConnected: bool(), lag: Lag })),
   reseededAtMs: long(),
-  problem: nullable(record<{ code: string; message: string }>({ code: text(), message: text() })),
+  problem: nullable(Problem),
+  notReady: optional(list<SiteProblem>(Problem)),
+  lacksStandbyOf: optional(bool()),
 })

@@ -22,6 +22,28 @@ export interface StandbyReport {
   readonly lag: StandbyLag
 }
 
+export interface SiteProblem {
+  readonly code: string
+  /** Includes the next step. A command in it names its NameServers if they are those of the other site. */
+  readonly message: string
+}
+
+/** The reasons why a site is not ready, besides the problems of its link. */
+export const NotReady = {
+  /** The copy of the log, tables or settings is not current. This passes by itself. */
+  BEHIND: 'STANDBY_BEHIND',
+  NOT_PROMOTABLE: 'STANDBY_NOT_PROMOTABLE',
+  /** The standby has deleted messages that are unconsumed at the primary. */
+  INCOMPLETE: 'STANDBY_INCOMPLETE',
+  SETTINGS: 'STANDBY_SETTINGS_DIFFER',
+  READ_ONLY: 'STANDBY_READ_ONLY',
+  /** Its disk is full or failing, or no NameServer of its site lists it. */
+  REJECTS_SENDS: 'STANDBY_REJECTS_SENDS',
+  NO_QUORUM: 'STANDBY_NO_QUORUM',
+  /** A Raft member at either site knows nothing of sites, so a switch would not stop it. */
+  OLD_MEMBER: 'STANDBY_OLD_MEMBER',
+} as const
+
 export interface SiteStatus {
   readonly role: 'primary' | 'standby'
   /** Wall time of the latest switch that this broker knows; 0 without one. It always rises. */
@@ -46,7 +68,14 @@ export interface SiteStatus {
   /** When this standby last discarded its log to copy it again; 0 if it never has. */
   readonly reseededAtMs: number
   /** Why a standby does not replicate, or why a master has none. The message includes the next step. */
-  readonly problem: { readonly code: string; readonly message: string } | null
+  readonly problem: SiteProblem | null
+  /**
+   * Why the standby site could not take over now without a loss; empty if it is ready. A standby judges itself, and a master
+   * reports its best standby. Absent on the primary's other brokers, and if the standby runs Apogee 0.9.0.
+   */
+  readonly notReady?: readonly SiteProblem[] | undefined
+  /** Whether this standby's role is only in its store, so that it would start as a primary with an empty volume. */
+  readonly lacksStandbyOf?: boolean | undefined
 }
 
 /**
@@ -54,4 +83,24 @@ export interface SiteStatus {
  * is so; the broker then restarts in place. A refusal's remark starts with a code in brackets. After STANDBY_BEHIND and
  * STANDBY_SWITCH_FAILED, the primary continues, and the request can be repeated.
  */
-export const SwitchSiteRequestHeader = { acceptLoss: 'boolean' } as const
+export const SwitchSiteRequestHeader = {
+  acceptLoss: 'boolean',
+  /** One of SwitchStage. Without it, the standby prepares and commits at once. */
+  stage: 'string?',
+  /** The sender's ID for the stages of one switch: up to 32 letters and digits. */
+  attempt: 'string?',
+  ignoreSettings: 'boolean?',
+  /** For `keep`: the latest switch that the sender has seen at the other site. */
+  switchedAtMs: 'long?',
+} as const
+
+/** Only brokers that report `notReady` or `lacksStandbyOf` know the stages. Apogee 0.9.0 ignores them, and switches. */
+export const SwitchStage = {
+  /** The standby stops the primary's writes and copies the rest. It then waits for `commit`, and gives up after 25 s. */
+  PREPARE: 'prepare',
+  COMMIT: 'commit',
+  /** To a standby or its master: the sender will never commit this attempt, so the primary may resume. */
+  ABORT: 'abort',
+  /** To a master: stay the primary, even if the other site was promoted before now. */
+  KEEP: 'keep',
+} as const

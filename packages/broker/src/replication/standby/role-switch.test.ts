@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
+import type { SiteProblem } from '@apogee/protocol'
 import { SWITCH_PENDING } from './role-switch.ts'
-import type { SiteProblem } from './site-deps.ts'
 import { LOG_END, noteOf, SiteScene, WALL_MS } from './testing/site-scene.ts'
 import { markIn, setMark } from './write-stop.ts'
 

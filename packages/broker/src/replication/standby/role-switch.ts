@@ -1,6 +1,7 @@
 import { sleep, within } from '@apogee/env'
+import type { SiteProblem } from '@apogee/protocol'
 import { hostAndPort } from '@apogee/remoting'
-import type { SiteDeps, SiteProblem } from './site-deps.ts'
+import type { SiteDeps } from './site-deps.ts'
 import { changeFor, type SiteNote } from './site-note.ts'
 import type { SitePeers } from './site-peers.ts'
 import type { SiteState } from './site-state.ts'

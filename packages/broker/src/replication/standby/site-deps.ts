@@ -34,8 +34,3 @@ export interface SiteDeps extends ReplicaOwners {
   flush: () => Promise<Error[]>
   restart: (shortening?: Shortening) => void
 }
-
-export interface SiteProblem {
-  readonly code: string
-  readonly message: string
-}

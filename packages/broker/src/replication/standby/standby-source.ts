@@ -2,6 +2,7 @@ import { insertBounded, LimitedLog } from '@apogee/base'
 import { asPromise, discardSocket, type Listener, type Socket } from '@apogee/env'
 import { HaMaster, type HaPeerStatus, quietLogger } from '@apogee/ha'
 import { PeerFilter } from '@apogee/ha/peer-filter'
+import type { SiteProblem } from '@apogee/protocol'
 import { hostAndPort } from '@apogee/remoting'
 import { allowedNetworks } from '../../config/contradictions.ts'
 import { parseRaftPeers } from '../../config/raft-group.ts'
@@ -10,7 +11,7 @@ import { haMasterOptions, storeNoteOf } from '../ha-options.ts'
 import { uncountedPart } from '../log-part.ts'
 import { replicationProof } from '../peer-trust.ts'
 import { ConfirmedLog } from './confirmed-log.ts'
-import type { SiteDeps, SiteProblem } from './site-deps.ts'
+import type { SiteDeps } from './site-deps.ts'
 
 const HOSTS_MAX = 32
 /** Added to haListenPort if Raft uses that port. */
