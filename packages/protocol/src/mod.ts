@@ -1,6 +1,7 @@
 export * from './access/requests.ts'
 export * from './access/users.ts'
 export * from './access/users-file.ts'
+export * from './backup/data-setting-changes.ts'
 export * from './backup/data-settings.ts'
 export * from './backup/requests.ts'
 export { type BodySource, decodeBodySteps, encodeBodySteps, sourceJson } from './body/body-steps.ts'

@@ -1,6 +1,7 @@
 // Compares the settings that give stored data its meaning. Pure.
+
+import { dataSettingChanges } from '@apogee/protocol'
 import { isApogee } from '../../operations/broker-identity.ts'
-import { dataSettingChanges } from '../../operations/data-settings.ts'
 import { runtimeNumber } from '../../operations/runtime-values.ts'
 import { brokerTarget, type Check, ok, problem, warning } from '../doctor/check.ts'
 import { type Member, type NewConfig, topologyOf } from './facts.ts'

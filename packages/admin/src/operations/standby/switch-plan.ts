@@ -1,9 +1,8 @@
 // Decides how each broker name becomes primary at this site, and what prevents that. Changes nothing.
-import { isWriteable, type StandbyLag } from '@apogee/protocol'
+import { dataSettingChanges, isWriteable, type StandbyLag } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { inParallel, tryEach } from '../answers.ts'
-import { dataSettingChanges } from '../data-settings.ts'
 import { configAt } from '../server-config.ts'
 import { readOtherSites, readSite, type SiteBroker, type SiteSelection } from './sites.ts'
 

@@ -1,4 +1,4 @@
-import { DATA_SETTINGS } from '@apogee/protocol'
+import { DATA_SETTINGS } from './data-settings.ts'
 
 type Config = ReadonlyMap<string, string>
 
