@@ -322,18 +322,23 @@ scenario(
   },
 )
 
-scenario('a store with other messages is reported, and not fenced', 'master', async (scene) => {
-  const master = await scene.ready()
-  scene.cut()
-  master.hold('kill')
-  master.node.values.storePathRootDir = '/other'
-  master.release()
-  await scene.switchTo(scene.b, true)
-  await scene.waitUntil('it has a message', async () => (await scene.send(master)) === 0)
-  scene.world.network.heal()
-  await scene.problem(scene.standby, 'STANDBY_TWO_PRIMARIES')
-  equal(await scene.send(master), 0)
-})
+scenario(
+  'a replaced volume of the old site is fenced, and keeps the messages that it has accepted',
+  'master',
+  async (scene) => {
+    const master = await scene.ready()
+    scene.cut()
+    master.hold('kill')
+    master.node.values.storePathRootDir = '/other'
+    master.release()
+    await scene.switchTo(scene.b, true)
+    await scene.waitUntil('it has a message', async () => (await scene.send(master)) === 0)
+    scene.world.network.heal()
+    await scene.problem(master, 'STANDBY_DIVERGED')
+    equal(await scene.send(master), ResponseCode.SERVICE_NOT_AVAILABLE)
+    equal(countAt(master), 1)
+  },
+)
 
 scenario("the lag grows while the primary's disk serves no reads", 'master', async (scene) => {
   const master = await scene.ready()

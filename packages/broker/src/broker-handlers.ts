@@ -1,6 +1,12 @@
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import { encodeSettingList, OPEN_TAILS_KEY, SITE_STATUS_KEY, UniqKeySource } from '@apogee/protocol'
+import {
+  encodeSettingList,
+  OPEN_TAILS_KEY,
+  SITE_STATUS_KEY,
+  UNCONSUMED_FROM_KEY,
+  UniqKeySource,
+} from '@apogee/protocol'
 import type { Handler } from '@apogee/remoting'
 import { acceptLossHandler } from './admin/accept-loss.ts'
 import { brokerConfigHandlers } from './admin/broker-config-admin.ts'
@@ -203,6 +209,8 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
         const info = await runtimeInfo({ ...services, clock, disk, build: deps.machine.build })
         for (const [key, value] of services.logUsers.answer(header)) info.set(key, value)
         info.set(EXPIRED_BELOW_KEY, String(services.store.expiredBelow))
+        if (header.withUnconsumedFrom === true)
+          info.set(UNCONSUMED_FROM_KEY, String(await services.unread.unconsumedFrom()))
         if (header.withUnread === true) {
           info.set('openTransactions', String(await services.transactions.countOpen()))
           info.set('retirementStage', String(services.topics.retirementStage))

@@ -72,6 +72,7 @@ export function brokerConfigHandlers(deps: BrokerConfigAdminDeps): Handler[] {
     }),
     handler({
       code: RequestCode.GET_BROKER_CONFIG,
+      polledBySlaves: true,
       lane: 'admin',
       access: CLUSTER_GET,
       header: HeartbeatRequestHeader,

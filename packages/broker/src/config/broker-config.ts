@@ -16,6 +16,9 @@ import { followerId, ownRaftHost, raftConfigProblem } from './raft-group.ts'
 import { replicationKeys } from './replication-keys.ts'
 import { type FileSizes, SIZE_KEYS } from './volume-size.ts'
 
+/** The settings that a standby takes from its primary, unless the operator has set them. */
+export const INHERITED_KEYS = ['fileReservedTime', 'deleteWhen'] as const
+
 /** Facts about the machine. The caller finds them out, since this package must not. */
 export interface MachineFacts {
   /** The user's home folder, which contains the store unless storePathRootDir names another place. */
@@ -173,6 +176,22 @@ export class BrokerConfig {
     this.changes++
   }
 
+  /** Takes the valid values of INHERITED_KEYS from the primary's settings. They remain unset. */
+  inherit(settings: Readonly<Record<string, string>>): void {
+    const keys: string[] = []
+    for (const key of INHERITED_KEYS) {
+      const text = settings[key]
+      if (text === undefined || this.isSet(key)) continue
+      const { row, value } = brokerConfigTable.check(key, text)
+      if (row === null || value === this.values[key]) continue
+      Object.assign(this.values, { [key]: value })
+      keys.push(key)
+    }
+    if (keys.length === 0) return
+    this.changes++
+    for (const listener of this.listeners) listener(keys)
+  }
+
   /** Whether the operator has set `key`. */
   isSet(key: keyof BrokerConfigValues): boolean {
     return this.entries.has(key)
@@ -194,6 +213,7 @@ export class BrokerConfig {
     }
     for (const key of [
       ...SIZE_KEYS,
+      ...INHERITED_KEYS,
       'flushIntervalConsumeQueue',
       'enableDLegerCommitLog',
     ] as const) {

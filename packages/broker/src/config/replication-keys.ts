@@ -79,7 +79,7 @@ export const replicationKeys = {
     type: 'string',
     default: '',
     own: true,
-    help: "The NameServers of another site, as host:port separated by semicolons. This broker becomes a standby of that site's master or Raft group with the same brokerName. After a switch, the store decides the role, and the setting can stay.",
+    help: "The NameServers of another site, as host:port separated by semicolons. This broker becomes a standby of that site's master or Raft group with the same brokerName. After a switch, the store decides the role: keep the setting, and add it at the former primary site.",
   },
   haMasterAddress: {
     type: 'string',

@@ -138,6 +138,37 @@ export class UnreadMessages {
     return { groups: sorted.slice(0, NAMED_MAX), more: Math.max(0, sorted.length - NAMED_MAX) }
   }
 
+  /**
+   * Returns the log offset of the oldest unconsumed message, or the end of the log. In a topic that no group reads, all
+   * messages are unconsumed. A queue that cannot be read counts as unconsumed from the start of the log.
+   */
+  async unconsumedFrom(): Promise<number> {
+    const { expiry, store, topics } = this.deps
+    const read = new Set<string>()
+    let oldest = store.maxPhysicalOffset
+    const examine = ({ offset, queueId, topic }: Place): void => {
+      read.add(`${queueId} ${topic}`)
+      const first = Math.max(offset, store.minOffset(topic, queueId))
+      if (first >= store.maxOffset(topic, queueId)) return
+      const before = oldest
+      oldest = store.minPhysicalOffset
+      oldest = Math.min(before, store.positionOf(topic, queueId, first))
+    }
+    function* unreadPlaces(): Generator<Place | null> {
+      for (const topic of [...store.topicNames()]) {
+        yield null
+        if (topics.isSystemTopic(topic) || topics.select(topicOfLiteQueue(topic)) === undefined)
+          continue
+        for (const queueId of store.queuesOf(topic))
+          if (!read.has(`${queueId} ${topic}`))
+            yield { topic, group: '', queueId, offset: expiry.floorOf(topic, queueId) }
+      }
+    }
+    await this.inTurns(this.places(), examine)
+    await this.inTurns(unreadPlaces(), examine)
+    return Math.max(oldest, store.minPhysicalOffset)
+  }
+
   private async outlooks(): Promise<UnreadOutlook[]> {
     const { store } = this.deps
     const all = new Map<string, UnreadOutlook>()

@@ -11,6 +11,8 @@ export function standbyNumbers(site: SiteStatus | null): Map<string, number> {
     'apogee_standby_connected',
     Number(source !== null || standbys.some(({ isConnected }) => isConnected)),
   )
+  if (site.notReady !== undefined)
+    numbers.set('apogee_standby_ready', Number(site.notReady.length === 0))
   if (lag !== null) numbers.set('apogee_standby_lag_seconds', lag.ms / 1000)
   if (lag !== null && lag.messages !== null)
     numbers.set('apogee_standby_lag_messages', lag.messages)

@@ -102,6 +102,8 @@ export const GetBrokerRuntimeInfoRequestHeader = {
   releaseBelow: 'long?',
   /** Apogee only: the answer is to name the groups whose unread messages retention deletes; see UnreadReport. */
   withUnread: 'boolean?',
+  /** Apogee's own: asks a master for UNCONSUMED_FROM_KEY. */
+  withUnconsumedFrom: 'boolean?',
 } as const
 export type GetBrokerRuntimeInfoRequestHeader = HeaderOf<typeof GetBrokerRuntimeInfoRequestHeader>
 

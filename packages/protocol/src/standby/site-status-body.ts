@@ -27,7 +27,14 @@ export const SiteStatusBody: BodyCodec<SiteStatus> = record<SiteStatus>({
   lastMessageMs: long(),
   source: nullable(text()),
   lag: nullable(Lag),
-  standbys: list(record<StandbyReport>({ address: text(), isConnected: bool(), lag: Lag })),
+  standbys: list(
+    record<StandbyReport>({
+      address: text(),
+      isConnected: bool(),
+      lag: Lag,
+      lacksStandbyOf: optional(bool()),
+    }),
+  ),
   reseededAtMs: long(),
   problem: nullable(Problem),
   notReady: optional(list<SiteProblem>(Problem)),

@@ -6,6 +6,9 @@ export const STANDBY_ID_BASE = 1_000_000
 /** The entry of GET_BROKER_RUNTIME_INFO with a SiteStatus as JSON. Absent if the broker knows no other site. */
 export const SITE_STATUS_KEY = 'siteStatus'
 
+/** The entry of GET_BROKER_RUNTIME_INFO with the log offset of a master's oldest unconsumed message, or its log's end. */
+export const UNCONSUMED_FROM_KEY = 'commitLogUnconsumedFrom'
+
 /** The data that a disaster would lose. */
 export interface StandbyLag {
   /** The age of the oldest message that the standby lacks. Without contact, the time since it was last known current. */
@@ -20,6 +23,8 @@ export interface StandbyReport {
   readonly address: string
   readonly isConnected: boolean
   readonly lag: StandbyLag
+  /** See SiteStatus. */
+  readonly lacksStandbyOf?: boolean | undefined
 }
 
 export interface SiteProblem {
@@ -43,6 +48,11 @@ export const NotReady = {
   /** A Raft member at either site knows nothing of sites, so a switch would not stop it. */
   OLD_MEMBER: 'STANDBY_OLD_MEMBER',
 } as const
+
+/** Returns the reasons that remain with `--ignore-settings`. */
+export function withoutSettings(reasons: readonly SiteProblem[]): SiteProblem[] {
+  return reasons.filter(({ code }) => code !== NotReady.SETTINGS && code !== NotReady.READ_ONLY)
+}
 
 export interface SiteStatus {
   readonly role: 'primary' | 'standby'

@@ -75,7 +75,10 @@ export class SlaveService {
     return this.link.problem
   }
 
-  get tables(): Pick<SlaveSynchronize, 'completeAsOfMs' | 'failure' | 'hasFetched' | 'hurry'> {
+  get tables(): Pick<
+    SlaveSynchronize,
+    'completeAsOfMs' | 'failure' | 'fetchedAsOfMs' | 'hasFetched' | 'hurry'
+  > {
     return this.synchronize
   }
 

@@ -70,6 +70,8 @@ export class SlaveSynchronize {
   failure = ''
   /** Whether a round has fetched every table. Progress may still wait for the log. */
   hasFetched = false
+  /** The monotonic time at which the last such round of this session began. */
+  fetchedAsOfMs: number = Number.NEGATIVE_INFINITY
   /** The tables have everything that the master had at this monotonic time. */
   completeAsOfMs: number = Number.NEGATIVE_INFINITY
 
@@ -144,6 +146,7 @@ export class SlaveSynchronize {
     const { sync } = this
     if (sync === null) return
     this.sync = null
+    this.fetchedAsOfMs = Number.NEGATIVE_INFINITY
     this.timer?.cancel()
     sync.session.end()
     for (const held of [sync.delays, sync.timers, sync.progress]) held.applyCaughtUp()
@@ -209,6 +212,7 @@ export class SlaveSynchronize {
     this.report(session, failure)
     const isApplied = [sync.delays, sync.timers, sync.progress].every((one) => !one.isWaiting)
     this.hasFetched ||= failure === ''
+    if (failure === '') this.fetchedAsOfMs = startedMs
     if (failure === '' && isApplied) this.completeAsOfMs = startedMs
     if (this.deps.repairs.isDue && failure === '' && isApplied) await this.deps.repairs.end(true)
     return true

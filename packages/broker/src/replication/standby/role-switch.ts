@@ -1,10 +1,10 @@
-import { sleep, within } from '@apogee/env'
-import type { SiteProblem } from '@apogee/protocol'
+import { sleep, type Timer, within } from '@apogee/env'
+import { NotReady, type SiteProblem } from '@apogee/protocol'
 import { hostAndPort } from '@apogee/remoting'
 import type { SiteDeps } from './site-deps.ts'
 import { changeFor, type SiteNote } from './site-note.ts'
 import type { SitePeers } from './site-peers.ts'
-import type { SiteState } from './site-state.ts'
+import { isSameList, type SiteState } from './site-state.ts'
 import { failed, type Standby } from './standby.ts'
 import { truncateStandby } from './standby-log.ts'
 import { markIn, setMark, type WriteStop } from './write-stop.ts'
@@ -15,6 +15,9 @@ const ANNOUNCE_MS = 200
 const RESPONSE_MS = 20
 const WRITE_MS = 5000
 const POLL_MS = 2
+/** A prepared standby waits this long for the commit, while other broker names prepare. */
+const PREPARED_MS = 25_000
+const OF_THIS_SITE: readonly string[] = [NotReady.REJECTS_SENDS, NotReady.NO_QUORUM]
 
 interface Parts {
   readonly peers: SitePeers
@@ -22,10 +25,19 @@ interface Parts {
   readonly writes: WriteStop
 }
 
+/** A planned switch for which this standby stops, or has stopped, the primary's writes. */
+interface Preparation {
+  readonly attempt: string | null
+  readonly epoch: number
+  readonly ignoresSettings: boolean
+  /** Null until everything is copied. */
+  expiry: Timer | null
+}
+
 export const SWITCH_PENDING: SiteProblem = {
   code: 'STANDBY_SWITCH_PENDING',
   message:
-    'writes are stopped for a switch, until the standby reports its outcome. If the standby site is lost, run `apogee standby switch --accept-loss` with the NameServers of this site',
+    'writes are stopped for a switch, until the standby reports its outcome. If the standby site is lost, run `apogee standby switch --accept-loss`',
 }
 
 /** Changes this broker's role: it saves the new one, and restarts in place. */
@@ -34,6 +46,7 @@ export class RoleSwitch {
   isSwitching = false
   private readonly deps: SiteDeps
   private readonly parts: Parts
+  private preparation: Preparation | null = null
   private lastEpoch = 0
   private isEnding = false
   private isStopped = false
@@ -53,6 +66,7 @@ export class RoleSwitch {
 
   stop(): void {
     this.isStopped = this.isEnding = true
+    this.preparation?.expiry?.cancel()
   }
 
   /** A witness still remembers the log from before this site was a standby. Call regularly until the founder leads. */
@@ -64,33 +78,109 @@ export class RoleSwitch {
       ha.raft.node.admission.witnesses.acceptLoss()
   }
 
-  /** Serves SWITCH_SITE. Rejects with a DiskError. */
-  async promote(acceptsLoss: boolean): Promise<SiteProblem | null> {
-    const { standby } = this.parts
-    const { obstacle } = this
-    if (this.isSwitching || this.isEnding) return failed('the broker is changing its role')
-    if (standby === null) return await this.overrule(acceptsLoss)
-    if (obstacle !== null) return { code: 'STANDBY_NOT_PROMOTABLE', message: obstacle }
-    const epoch = this.nextEpoch()
+  /** Serves SWITCH_SITE without a stage. Rejects with a DiskError. */
+  async promote(acceptsLoss: boolean, ignoresSettings = true): Promise<SiteProblem | null> {
+    if (this.parts.standby === null) return this.refusal ?? (await this.overrule(acceptsLoss))
+    if (!acceptsLoss)
+      return (await this.prepare(null, ignoresSettings)) ?? (await this.commit(null))
+    this.dropPrepared()
+    const { refusal } = this
+    if (refusal !== null) return refusal
     this.isSwitching = true
-    const problem = acceptsLoss ? null : await standby.drain(epoch)
-    if (problem !== null || this.isEnding) {
-      this.isSwitching = false
-      return problem ?? failed('the broker is restarting')
-    }
-    await this.restartAfter(() => this.found(epoch, acceptsLoss))
+    await this.restartAfter(() => this.found(this.nextEpoch(), true))
     return null
+  }
+
+  /** Stops the primary's writes and copies the rest. It replaces an earlier attempt whose command has not committed. */
+  async prepare(attempt: string | null, ignoresSettings: boolean): Promise<SiteProblem | null> {
+    const { standby } = this.parts
+    this.dropPrepared()
+    const { refusal } = this
+    if (refusal !== null || standby === null)
+      return refusal ?? failed('the broker is not a standby')
+    const own: Preparation = { attempt, epoch: this.nextEpoch(), ignoresSettings, expiry: null }
+    this.preparation = own
+    this.isSwitching = true
+    let problem = await standby.drain(own, ignoresSettings)
+    if (this.isEnding) problem ??= failed('the broker is restarting')
+    if (this.preparation !== own) problem ??= failed('the switch was aborted')
+    if (problem === null)
+      own.expiry = this.deps.env.clock.after(PREPARED_MS, () => this.dropPrepared())
+    else {
+      this.preparation = null
+      this.isSwitching = false
+    }
+    return problem
+  }
+
+  /** After STANDBY_SWITCH_ABORTED, this attempt can never succeed. Rejects with a DiskError. */
+  async commit(attempt: string | null): Promise<SiteProblem | null> {
+    const { preparation } = this
+    const { standby } = this.parts
+    if (this.isEnding) return failed('the broker is changing its role')
+    if (standby === null) return null
+    if (!preparation?.expiry || preparation.attempt !== attempt)
+      return aborted('the standby has restarted, or has stopped waiting for this command')
+    const objection = standby.objection(preparation.ignoresSettings)
+    const isOverruled = this.deps.siteFile.state.epoch >= preparation.epoch
+    // The standby has everything, so it no longer needs its link.
+    if (isOverruled || (objection !== null && OF_THIS_SITE.includes(objection.code))) {
+      this.dropPrepared()
+      return aborted(isOverruled ? 'the primary has resumed its writes' : objection!.message)
+    }
+    preparation.expiry.cancel()
+    this.preparation = null
+    await this.restartAfter(() => this.found(preparation.epoch, false))
+    return null
+  }
+
+  abort(attempt: string): void {
+    if (this.parts.standby === null) {
+      if (this.deps.role.isMaster) this.parts.writes.abort(attempt)
+    } else if (this.preparation?.attempt === attempt) {
+      this.dropPrepared()
+      this.preparation = null
+    }
+  }
+
+  /** Makes this primary win against every promotion up to now, also one at `seenEpoch`. Rejects with a DiskError. */
+  async keep(seenEpoch: number): Promise<SiteProblem | null> {
+    const { peers, standby, writes } = this.parts
+    if (standby !== null || this.isEnding || !this.deps.role.isMaster)
+      return failed('the broker is no longer the master')
+    this.lastEpoch = Math.max(this.lastEpoch, seenEpoch)
+    const epoch = this.nextEpoch()
+    if (writes.pending !== null) await this.overrule(true)
+    // The rest describes the switch that made this site the primary, and stays true.
+    else await this.save((state) => (state.role === 'primary' ? { epoch } : {}))
+    // Its replicas must know before the other site reaches them.
+    await Promise.all(peers.local.map((peer) => peers.exchange(peer)))
+    return this.isEnding ? failed('the broker has been fenced') : null
   }
 
   /** Follows a switch that another broker knows. Rejects with a DiskError. */
   async learn(note: SiteNote, isSameSite: boolean): Promise<void> {
-    const { identity, siteFile, store } = this.deps
+    const { config, identity, siteFile, store } = this.deps
+    const { followed, replicaSetId } = note
+    const isOfOwnSet = replicaSetId === (identity.replicaSetId ?? replicaSetId)
+    if (
+      isSameSite &&
+      isOfOwnSet &&
+      note.role === 'primary' &&
+      followed &&
+      !siteFile.state.followed
+    ) {
+      await this.save(() => ({ followed }))
+      config.inherit(followed.settings)
+    }
     const change = changeFor(siteFile.state, note, isSameSite)
     if (change === null || this.isEnding) return
     // Another cluster can have the same names, and may have got a known address.
     const isOwn =
       note.replicaSetId === identity.replicaSetId || (isSameSite && identity.replicaSetId === null)
-    const isForeign = !isOwn && store.hasQueuedMessages
+    // A broker of the former primary site whose volume was replaced, and which has accepted messages since.
+    const isExpected = isSameList(note.expectedSite ?? '', config.nameServers.join(';'))
+    const isForeign = !isOwn && !isExpected && store.hasQueuedMessages
     if (isForeign && change.epoch !== undefined) return
     const { role } = siteFile.state
     // If another note changes the role first, this one must wait for the restart, which fits the log to that role.
@@ -101,6 +191,22 @@ export class RoleSwitch {
       if (this.parts.standby === null) this.parts.writes.apply()
     } else if (change.role === 'standby') await this.demote(note, save)
     else await this.join(note, save)
+  }
+
+  /** Why no switch can begin here now, or null. */
+  private get refusal(): SiteProblem | null {
+    if (this.isSwitching || this.isEnding) return failed('the broker is changing its role')
+    const { obstacle } = this
+    if (obstacle === null || this.parts.standby === null) return null
+    return { code: NotReady.NOT_PROMOTABLE, message: obstacle }
+  }
+
+  /** The primary resumes when it hears of this. */
+  private dropPrepared(): void {
+    if (!this.preparation?.expiry) return
+    this.preparation.expiry.cancel()
+    this.preparation = null
+    this.isSwitching = false
   }
 
   private async demote({ address, epoch }: SiteNote, save: () => Promise<void>): Promise<void> {
@@ -149,6 +255,7 @@ export class RoleSwitch {
       previousEpoch: state.epoch,
       before: { epoch: state.epoch, previousEpoch: state.previousEpoch, forkAt: state.forkAt },
       forkAt,
+      standbyEnd: forkAt,
       ownFrom: -1,
       group: state.group || this.newGroup(state),
     }))
@@ -228,4 +335,8 @@ export class RoleSwitch {
       void sleep(env.clock, RESPONSE_MS).then(() => restart())
     }
   }
+}
+
+function aborted(reason: string): SiteProblem {
+  return { code: 'STANDBY_SWITCH_ABORTED', message: `${reason}. Nothing was switched` }
 }

@@ -1,4 +1,11 @@
-import { ApogeeRequestCode, ResponseCode, SwitchSiteRequestHeader } from '@apogee/protocol'
+import {
+  ApogeeRequestCode,
+  type HeaderOf,
+  ResponseCode,
+  type SiteProblem,
+  SwitchSiteRequestHeader,
+  SwitchStage,
+} from '@apogee/protocol'
 import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { isIdentityId } from '../../versions/store-identity.ts'
@@ -7,6 +14,11 @@ import { decodeNote, encodeNote } from './site-note.ts'
 
 /** These requests can stop a whole site, so neither a dry run nor a whitelist opens them. */
 const FOR_SUPER_USERS = { lane: 'admin', access: 'super', alwaysEnforced: true } as const
+
+const STRANGER =
+  '[STANDBY_OTHER_CLUSTER] it belongs to another cluster, because its standbyOf does not name your NameServers'
+const ATTEMPT = /^[0-9a-z]{1,32}$/i
+const STAGES: readonly string[] = Object.values(SwitchStage)
 
 export function siteHandlers({ config, site }: { config: BrokerConfig; site: Site }): Handler[] {
   const audited = (): { resources: string[] } => ({
@@ -22,6 +34,8 @@ export function siteHandlers({ config, site }: { config: BrokerConfig; site: Sit
         const note = decodeNote(body)
         if (note === null)
           return refuse(ResponseCode.INVALID_PARAMETER, 'the body must describe a site')
+        if (!header.isSameSite && site.isStranger(note))
+          return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, STRANGER)
         const answer = site.answer(note, header.isSameSite, connection.socket.remoteAddress)
         return await answer.then((own) => success(encodeNote(own)), notSaved)
       },
@@ -30,9 +44,14 @@ export function siteHandlers({ config, site }: { config: BrokerConfig; site: Sit
       ...FOR_SUPER_USERS,
       code: ApogeeRequestCode.STOP_SITE_WRITES,
       audited,
-      header: { epoch: 'long', storeId: 'string' } as const,
+      header: { epoch: 'long', storeId: 'string', attempt: 'string?' } as const,
       async handle({ header }) {
-        const { source, writes } = site
+        const { oldMembers, source, writes } = site
+        if (header.attempt !== null && !ATTEMPT.test(header.attempt)) return badAttempt()
+        if (oldMembers.length > 0) {
+          const remark = `the Raft members ${oldMembers.join(', ')} run a version without standby sites: upgrade them`
+          return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, remark)
+        }
         if (
           !source.peers.some(({ storeId }) => isIdentityId(storeId) && storeId === header.storeId)
         )
@@ -50,11 +69,19 @@ export function siteHandlers({ config, site }: { config: BrokerConfig; site: Sit
       code: ApogeeRequestCode.SWITCH_SITE,
       audited,
       header: SwitchSiteRequestHeader,
-      handle: ({ header }) =>
-        site.roles.promote(header.acceptLoss).then((problem) => {
+      handle({ connection, header }) {
+        const { attempt, stage } = header
+        if (stage !== null && !STAGES.includes(stage))
+          return refuse(ResponseCode.INVALID_PARAMETER, `stage must be one of ${STAGES.join(', ')}`)
+        if (stage !== null && stage !== SwitchStage.KEEP && !ATTEMPT.test(attempt ?? ''))
+          return badAttempt()
+        // The primary must not wait for a command that was interrupted.
+        if (stage === SwitchStage.PREPARE) connection.onClose(() => site.roles.abort(attempt!))
+        return switchSite(site, header).then((problem) => {
           if (problem === null) return success()
           return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, `[${problem.code}] ${problem.message}`)
-        }, notSaved),
+        }, notSaved)
+      },
     }),
     handler({
       ...FOR_SUPER_USERS,
@@ -71,6 +98,29 @@ export function siteHandlers({ config, site }: { config: BrokerConfig; site: Sit
       },
     }),
   ]
+}
+
+function switchSite(
+  { roles }: Site,
+  {
+    acceptLoss,
+    attempt,
+    ignoreSettings,
+    stage,
+    switchedAtMs,
+  }: HeaderOf<typeof SwitchSiteRequestHeader>,
+): Promise<SiteProblem | null> {
+  if (stage === SwitchStage.PREPARE) return roles.prepare(attempt, ignoreSettings === true)
+  if (stage === SwitchStage.COMMIT) return roles.commit(attempt)
+  if (stage === SwitchStage.KEEP) return roles.keep(switchedAtMs ?? 0)
+  // The commands of Apogee 0.9.0 compare the settings themselves.
+  if (stage === null) return roles.promote(acceptLoss, ignoreSettings ?? true)
+  roles.abort(attempt!)
+  return Promise.resolve(null)
+}
+
+function badAttempt(): Answer {
+  return refuse(ResponseCode.INVALID_PARAMETER, 'attempt must have 1 to 32 letters and digits')
 }
 
 function notSaved({ message }: Error): Answer {

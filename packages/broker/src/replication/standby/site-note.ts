@@ -1,6 +1,14 @@
 // The body of EXCHANGE_SITE and of its response, and the rules by which a broker changes its role. Without I/O.
-import type { StandbyLag } from '@apogee/protocol'
-import { hasFieldsOf, type SiteState, type Switch, withSites } from './site-state.ts'
+import type { SiteProblem, StandbyLag } from '@apogee/protocol'
+import {
+  type FollowedSite,
+  hasFieldsOf,
+  isFollowedSite,
+  isSameList,
+  type SiteState,
+  type Switch,
+  withSites,
+} from './site-state.ts'
 
 const NOTE_BYTES_MAX = 16 << 10
 
@@ -25,6 +33,16 @@ export interface SiteNote extends Switch, Pick<SiteState, 'before' | 'otherSites
   readonly stateVersion: number
   /** In a master's response to a standby. */
   readonly lag?: StandbyLag | undefined
+  /** In a note to the sender's own site, for members with a new store. */
+  readonly followed?: FollowedSite | undefined
+  /** FollowedSite.site, in a request to a broker that the other site's NameServers list right now. */
+  readonly expectedSite?: string | undefined
+  /** On a standby: its Raft member ID after a promotion, or `master` or `slave`. */
+  readonly place?: string | undefined
+  readonly lacksStandbyOf?: boolean | undefined
+  /** On a standby: its own defects, and SiteStatus.notReady, which also considers the rest of its site. */
+  readonly defects?: readonly SiteProblem[] | undefined
+  readonly notReady?: readonly SiteProblem[] | undefined
 }
 
 const NO_SWITCH: Switch = { epoch: 0, previousEpoch: 0, forkAt: 0 }
@@ -57,11 +75,33 @@ export function decodeNote(body: Buffer): SiteNote | null {
   try {
     const note: unknown = JSON.parse(body.toString())
     const isValid = hasFieldsOf(MODEL, note) && hasFieldsOf(NO_SWITCH, note.before ?? NO_SWITCH)
-    return isValid ? note : null
+    return isValid && hasValidOptions(note) ? note : null
   } catch {
     // The caller reports it.
     return null
   }
+}
+
+function hasValidOptions({ defects, expectedSite, followed, notReady, place }: SiteNote): boolean {
+  const isList = (list: unknown = []): boolean =>
+    Array.isArray(list) && list.every((one) => hasFieldsOf({ code: '', message: '' }, one))
+  return (
+    [defects, notReady].every(isList) &&
+    [expectedSite, place].every((text = '') => typeof text === 'string') &&
+    (followed === undefined || isFollowedSite(followed))
+  )
+}
+
+/**
+ * Whether a caller from another site belongs to a different cluster, such as a copy of the primary's volume. It must not
+ * hear of a switch, or cause one. Without evidence it is accepted, because a former primary must be fenced.
+ */
+export function isStranger(own: SiteState, note: SiteNote): boolean {
+  if (own.role === 'primary' && note.role === 'standby') return false
+  // The operator's address for a site need not be the one that the site uses itself.
+  const knowsSite = own.standbyOf === '' || own.followed !== undefined
+  if (own.otherSites.length === 0 || !knowsSite) return false
+  return ![...own.otherSites, own.followed?.site ?? ''].some((one) => isSameList(one, note.site))
 }
 
 /**

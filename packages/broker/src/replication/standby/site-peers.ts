@@ -23,7 +23,15 @@ export interface SitePeer {
   heardMs: number
   /** Why the last exchange has failed. */
   failure: string
+  /** Whether it has responded that it knows nothing of sites. */
+  isOld: boolean
   isAsked: boolean
+}
+
+interface BrokerList {
+  readonly isSameSite: boolean
+  readonly addresses: readonly string[]
+  readonly master: string | undefined
 }
 
 interface SitePeersDeps {
@@ -31,16 +39,21 @@ interface SitePeersDeps {
   clock: Clock
   client: Pick<RemotingClient, 'expand' | 'invoke'>
   advertised: { isOwn(address: string): boolean }
-  note(): SiteNote
+  siteFile: { readonly isStandby: boolean }
+  note(isSameSite: boolean, isListed: boolean): SiteNote
   /** `askedMs` is when this broker sent the request that the note answers; null if the note came in a request. */
   heard(note: SiteNote, isSameSite: boolean, askedMs: number | null): Promise<void>
 }
 
 /** Finds the brokers of this name at both sites, and exchanges notes with them. No server delays the others. */
 export class SitePeers {
+  /** Why the last request to a NameServer of the other site has failed; empty if it has not. */
+  nameServerFailure = ''
   private readonly deps: SitePeersDeps
   private readonly peers = new Map<string, SitePeer>()
   private readonly listing = new Set<string>()
+  /** The latest response of each NameServer. */
+  private readonly lists = new Map<string, BrokerList>()
 
   constructor(deps: SitePeersDeps) {
     this.deps = deps
@@ -58,8 +71,27 @@ export class SitePeers {
     return note !== null && this.deps.clock.monotonicMs() < heardMs + CONTACT_MS
   }
 
+  /** The registered brokers that know nothing of sites. */
+  get old(): SitePeer[] {
+    return [...this.peers.values()].filter((peer) => peer.isOld && this.isListed(peer.address))
+  }
+
+  /** Whether a NameServer of the other site has responded since the start. */
+  get hasRemoteList(): boolean {
+    return this.remoteLists.length > 0
+  }
+
+  isListed(address: string): boolean {
+    return [...this.lists.values()].some(({ addresses }) => addresses.includes(address))
+  }
+
+  isListedMaster(address: string): boolean {
+    return this.remoteLists.some(({ master }) => master === address)
+  }
+
   clear(): void {
     this.peers.clear()
+    this.lists.clear()
   }
 
   /** Resolves when every server has responded or timed out. Known brokers are asked even without a NameServer. */
@@ -74,6 +106,8 @@ export class SitePeers {
     work.push(...own.map((server) => this.discover(server, true)))
     // Both sites may use the same names for their own NameServers.
     const others = await client.expand(otherSites.flatMap(nameServers))
+    for (const server of this.lists.keys())
+      if (!own.includes(server) && !others.includes(server)) this.lists.delete(server)
     work.push(...others.filter((one) => !own.includes(one)).map((one) => this.discover(one, false)))
     await Promise.all(work)
   }
@@ -84,9 +118,10 @@ export class SitePeers {
     const fields = { isSameSite: String(peer.isSameSite) }
     peer.isAsked = true
     try {
-      const body = encodeNote(this.deps.note())
+      const body = encodeNote(this.deps.note(peer.isSameSite, this.isListed(peer.address)))
       const response = await this.ask(peer.address, ApogeeRequestCode.EXCHANGE_SITE, fields, body)
       const note = response.code === ResponseCode.SUCCESS ? decodeNote(response.body) : null
+      peer.isOld = response.code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
       if (note === null) peer.failure = failureOf(response)
       else await this.record(peer, note, askedMs)
     } catch (error) {
@@ -101,6 +136,11 @@ export class SitePeers {
     return this.record(this.add(note.address, isSameSite), note, null)
   }
 
+  /** Makes the next exchange include a broker of the other site. */
+  introduce(address: string): void {
+    this.add(address, false)
+  }
+
   /** Sends a request that only a broker of this name serves. */
   ask(
     address: string,
@@ -113,7 +153,13 @@ export class SitePeers {
     return this.deps.client.invoke(address, { code, fields, body }, TIMEOUT_MS)
   }
 
+  private get remoteLists(): BrokerList[] {
+    return [...this.lists.values()].filter(({ isSameSite }) => !isSameSite)
+  }
+
   private record(peer: SitePeer, note: SiteNote, askedMs: number | null): Promise<void> {
+    // It was dropped while it was being asked.
+    if (this.peers.get(peer.address) !== peer) return Promise.resolve()
     peer.note = note
     peer.heardMs = this.deps.clock.monotonicMs()
     peer.failure = ''
@@ -121,22 +167,47 @@ export class SitePeers {
   }
 
   private async discover(server: string, isSameSite: boolean): Promise<void> {
-    const { advertised, config } = this.deps
+    const { advertised, client, clock, config } = this.deps
     if (this.listing.has(server)) return
     this.listing.add(server)
-    const body = await queryMembers(this.deps, server, config, TIMEOUT_MS)
+    let failure = ''
+    const invoke: typeof client.invoke = (...args) =>
+      client.invoke(...args).catch((error: Error) => {
+        failure = `${server}: ${error.message}`
+        throw error
+      })
+    const body = await queryMembers({ client: { invoke }, clock }, server, config, TIMEOUT_MS)
     this.listing.delete(server)
-    const listed = [...(body?.brokerMemberGroup?.brokerAddrs.values() ?? [])]
+    if (!isSameSite) this.nameServerFailure = failure
+    if (body === null) return
+    const byId = body.brokerMemberGroup?.brokerAddrs ?? new Map<number, string>()
+    const listed = [...byId.values()].slice(0, PEERS_MAX)
     const others = listed.filter((address) => !advertised.isOwn(address))
     if (!isSameSite && others.length < listed.length) return
+    this.lists.set(server, { isSameSite, addresses: others, master: byId.get(0) })
+    if (this.deps.siteFile.isStandby) this.dropUnlisted()
     const added = others.filter((address) => !this.peers.has(address))
     await Promise.all(added.map((address) => this.exchange(this.add(address, isSameSite))))
   }
 
   private add(address: string, isSameSite: boolean): SitePeer {
     const heardMs = this.deps.clock.monotonicMs()
-    const fresh = { address, isSameSite, note: null, heardMs, failure: '', isAsked: false }
+    const fresh = {
+      address,
+      isSameSite,
+      note: null,
+      heardMs,
+      failure: '',
+      isOld: false,
+      isAsked: false,
+    }
     return this.peers.get(address) ?? insertBounded(this.peers, address, fresh, PEERS_MAX)
+  }
+
+  /** Another cluster may get the address of a broker that has moved. A list without a master may be incomplete. */
+  private dropUnlisted(): void {
+    if (this.remoteLists.every(({ master }) => master === undefined)) return
+    for (const { address } of this.remote) if (!this.isListed(address)) this.peers.delete(address)
   }
 
   private dropSilent(site: readonly SitePeer[]): void {

@@ -5,6 +5,7 @@ import type { Env } from '@apogee/env'
 import { STANDBY_ID_BASE } from '@apogee/protocol'
 import { CONFIG_CHECKSUMS, ConfigChecksums, ConfigFile } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
+import { nameServers } from '../../config/name-server-addresses.ts'
 import { followerId } from '../../config/raft-group.ts'
 
 const OTHER_SITES_MAX = 4
@@ -18,7 +19,18 @@ export interface Switch {
   readonly forkAt: number
 }
 
+/** What a standby remembers of the site from which it has replicated. It stays after a promotion. */
+export interface FollowedSite {
+  /** Its NameServers as it names them itself, which can differ from standbyOf. */
+  readonly site: string
+  /** Its values of the settings that a standby copies or compares. */
+  readonly settings: Readonly<Record<string, string>>
+}
+
 export interface SiteState extends Switch {
+  readonly followed?: FollowedSite | undefined
+  /** On a primary: an offset up to which the other site has had the log. */
+  readonly standbyEnd?: number | undefined
   /** The switch before the latest one, for brokers that have missed both. */
   readonly before?: Switch | undefined
   readonly role: 'primary' | 'standby'
@@ -68,6 +80,16 @@ export function hasFieldsOf<T extends object>(model: T, value: unknown): value i
   })
 }
 
+export function isFollowedSite(value: unknown): value is FollowedSite {
+  if (!hasFieldsOf({ site: '', settings: {} }, value) || value.settings === null) return false
+  return Object.values(value.settings).every((one) => typeof one === 'string')
+}
+
+/** Whether two lists in the form of namesrvAddr have a NameServer in common. */
+export function isSameList(left: string, right: string): boolean {
+  return nameServers(left).some((one) => nameServers(right).includes(one))
+}
+
 /** Puts `sites` first. */
 export function withSites(known: readonly string[], ...sites: readonly string[]): string[] {
   return [...new Set([...sites, ...known])].filter((site) => site !== '').slice(0, OTHER_SITES_MAX)
@@ -75,7 +97,8 @@ export function withSites(known: readonly string[], ...sites: readonly string[])
 
 function decodeSiteState(text: string): SiteState {
   const state: unknown = JSON.parse(text)
-  if (hasFieldsOf(NO_SITE, state)) return state
+  if (hasFieldsOf(NO_SITE, state) && (!state.followed || isFollowedSite(state.followed)))
+    return state
   throw new ApogeeError('CONFIG_BAD_VALUE', 'a field is missing or has the wrong type')
 }
 
@@ -88,6 +111,7 @@ export class SiteFile {
   readonly isStandby: boolean
   /** The role that the settings give this broker while its site is the primary. */
   readonly configured: 'master' | 'slave' | 'member'
+  readonly isSyncMaster: boolean
   private readonly path: string
   private readonly deps: FileDeps
   private file: ConfigFile | null = null
@@ -100,9 +124,11 @@ export class SiteFile {
     this.deps = deps
     this.configured = brokerRole === 'SLAVE' ? 'slave' : 'master'
     if (enableDLegerCommitLog) this.configured = 'member'
+    this.isSyncMaster = brokerRole === 'SYNC_MASTER'
     this.state = isRehearsal ? NO_SITE : withSetting(this.read(root), standbyOf)
     this.isStandby = this.state.role === 'standby'
     applyRole(config, this.state)
+    config.inherit(this.state.followed?.settings ?? {})
   }
 
   /** Applies one change after the other. Rejects with a DiskError, and leaves the state as it is. */
@@ -156,6 +182,8 @@ function withSetting(state: SiteState, standbyOf: string): SiteState {
   if (standbyOf === '' || standbyOf === state.standbyOf) return state
   const others = state.otherSites.filter((site) => site !== state.standbyOf)
   const next = { ...state, standbyOf, otherSites: withSites(others, standbyOf) }
+  if (state.standbyOf !== '' && !isSameList(state.standbyOf, standbyOf))
+    return { ...next, followed: undefined }
   if (state.standbyOf !== '' || state.role === 'standby') return next
   const wasPrimary = state !== NO_SITE
   return { ...next, role: 'standby', ownFrom: wasPrimary ? 0 : -1, isSeeded: wasPrimary }

@@ -1,11 +1,13 @@
+import { shellWord } from '@apogee/base'
 import { type Timer, within } from '@apogee/env'
 import type { SiteProblem, SiteStatus, StandbyReport } from '@apogee/protocol'
+import { AbsentStandby } from './absent-standby.ts'
 import { LagMeter } from './lag-meter.ts'
 import { RoleSwitch, SWITCH_PENDING } from './role-switch.ts'
 import type { SiteDeps } from './site-deps.ts'
-import type { SiteNote } from './site-note.ts'
+import { isStranger, type SiteNote } from './site-note.ts'
 import { type SitePeer, SitePeers } from './site-peers.ts'
-import { NO_SITE } from './site-state.ts'
+import { isSameList, NO_SITE } from './site-state.ts'
 import { Standby } from './standby.ts'
 import { StandbySource } from './standby-source.ts'
 import { markIn, setMark, WriteStop } from './write-stop.ts'
@@ -25,6 +27,7 @@ export class Site {
   private readonly deps: SiteDeps
   private readonly peers: SitePeers
   private readonly standby: Standby | null
+  private readonly absent: AbsentStandby
   private readonly meters = new WeakMap<SitePeer, LagMeter>()
   private readonly startup = Promise.withResolvers<void>()
   private timer: Timer | null = null
@@ -38,11 +41,12 @@ export class Site {
     const deps = { ...given, restart }
     this.deps = deps
     this.writes = new WriteStop(deps)
+    this.absent = new AbsentStandby(deps)
     this.source = new StandbySource(deps)
     this.peers = new SitePeers({
       ...deps,
       clock: deps.env.clock,
-      note: () => this.note(),
+      note: (isSameSite, isListed) => this.note(isSameSite, isListed),
       heard: (note, isSameSite, askedMs) => this.heard(note, isSameSite, askedMs),
     })
     this.standby = deps.siteFile.isStandby ? new Standby(deps, this.peers) : null
@@ -69,7 +73,7 @@ export class Site {
         if (promotion !== '') throw error
       })
     if (otherSites.length === 0) return
-    const exchanged = this.peers.exchangeAll(otherSites)
+    const exchanged = this.peers.exchangeAll(this.askedSites)
     if (promotion === '' && this.standby === null)
       await within(env.clock, START_MS, exchanged, undefined)
     this.tickLater()
@@ -93,7 +97,7 @@ export class Site {
     const { siteFile, store } = this.deps
     const { epoch, otherSites, reseededAtMs } = siteFile.state
     const { standby } = this
-    if (!this.hasOtherSite) return null
+    if (!this.hasOtherSite && this.rival === undefined) return null
     const standbys = this.standbys.flatMap((peer) => this.reportOf(peer) ?? [])
     return {
       role: standby === null ? 'primary' : 'standby',
@@ -105,22 +109,42 @@ export class Site {
       logEnd: store.commitLog.confirmed,
       lastMessageMs: Math.max(0, store.lastStoreTimestamp),
       source: standby?.source?.address ?? null,
-      lag: standby?.lag ?? standbys.map(({ lag }) => lag).sort((a, b) => a.ms - b.ms)[0] ?? null,
+      lag:
+        standby?.lag ??
+        standbys.map(({ lag }) => lag).sort((a, b) => a.ms - b.ms)[0] ??
+        this.absent.lag,
       standbys,
       reseededAtMs,
       problem: standby === null ? this.primaryProblem : standby.problem,
+      notReady: standby === null ? this.standbysNotReady : standby.notReady,
+      lacksStandbyOf: this.lacksStandbyOf,
     }
+  }
+
+  /** The addresses of this site's Raft members that a switch would not stop. */
+  get oldMembers(): string[] {
+    const members = this.peers.old.filter(({ isSameSite }) => isSameSite && this.deps.ha.raft)
+    return members.map(({ address }) => address)
+  }
+
+  isStranger(caller: SiteNote): boolean {
+    return !this.peers.isListed(caller.address) && isStranger(this.deps.siteFile.state, caller)
   }
 
   /** Takes another broker's note, and returns the response. */
   async answer(note: SiteNote, isSameSite: boolean, host: string): Promise<SiteNote> {
+    if (!isSameSite && this.standby !== null) {
+      // A standby believes only the brokers that it has asked.
+      if (this.needsIntroduction(note)) this.peers.introduce(note.address)
+      return this.note(false)
+    }
     await this.peers.received(note, isSameSite)
     if (!isSameSite && note.role === 'standby') await this.source.expect(host)
     const peer = this.standbys.find(({ address }) => address === note.address)
-    if (peer === undefined) return this.note()
+    if (peer === undefined) return this.note(isSameSite)
     const measured = this.measure(peer).then(() => this.meters.get(peer)?.lag ?? undefined)
     const lag = await within(this.deps.env.clock, MEASURE_MS, measured, undefined)
-    return { ...this.note(), lag }
+    return { ...this.note(isSameSite), lag }
   }
 
   /** Rejects with a DiskError. */
@@ -134,6 +158,55 @@ export class Site {
     return this.deps.siteFile.state.otherSites.length > 0 || this.writes.pending !== null
   }
 
+  private get lacksStandbyOf(): boolean {
+    return this.standby !== null && this.deps.config.values.standbyOf === ''
+  }
+
+  /** A standby follows only the first. */
+  private get askedSites(): readonly string[] {
+    const { otherSites } = this.deps.siteFile.state
+    return this.standby === null ? otherSites : otherSites.slice(0, 1)
+  }
+
+  /** A former primary without standbyOf knows the other site's NameServers only by names that may not work here. */
+  private needsIntroduction({ epoch, site }: SiteNote): boolean {
+    const { config, siteFile } = this.deps
+    const { state } = siteFile
+    if (config.values.standbyOf !== '' || this.peers.hasRemoteList) return false
+    return epoch >= state.epoch && isSameList(site, state.otherSites[0] ?? '')
+  }
+
+  private get standbysNotReady(): readonly SiteProblem[] | undefined {
+    if (!this.source.isMaster) return undefined
+    const connected = this.standbys.filter((peer) => this.isConnected(peer))
+    if (connected.length === 0) return [this.absence]
+    const verdicts = connected.flatMap(({ note }) => (note!.notReady ? [note!.notReady] : []))
+    return verdicts.sort((a, b) => a.length - b.length)[0]
+  }
+
+  /** A master at the other site. One that knows nothing of sites cannot say so itself. */
+  private get rival(): SitePeer | undefined {
+    const { peers } = this
+    if (!this.source.isMaster) return undefined
+    return peers.remote.find((peer) =>
+      peer.isOld
+        ? peers.isListedMaster(peer.address)
+        : peers.isReachable(peer) && peer.note!.source !== '',
+    )
+  }
+
+  private get absence(): SiteProblem {
+    const [site = ''] = this.deps.siteFile.state.otherSites
+    const refusal = this.peers.remote.find(({ failure }) =>
+      failure.includes('[STANDBY_OTHER_CLUSTER]'),
+    )
+    const message =
+      refusal === undefined
+        ? `no standby is replicating. Run \`apogee doctor -n ${shellWord(site)}\`, or \`apogee standby forget\` if that site was removed`
+        : `${refusal.address} is not a standby of this cluster. Correct its standbyOf, or run \`apogee standby forget\``
+    return { code: 'STANDBY_ABSENT', message }
+  }
+
   private get standbys(): SitePeer[] {
     return this.source.isMaster
       ? this.peers.remote.filter(({ note }) => note?.role === 'standby')
@@ -143,15 +216,17 @@ export class Site {
   private get primaryProblem(): SiteProblem | null {
     if (!this.source.isMaster) return null
     if (this.writes.pending !== null) return SWITCH_PENDING
-    const isRival = (peer: SitePeer): boolean =>
-      this.peers.isReachable(peer) && peer.note!.source !== ''
-    const rival = this.peers.remote.find(isRival)
+    const { rival } = this
     if (rival !== undefined) {
-      const message = `${rival.address} at the other site also accepts writes. Add standbyOf to the settings of the wrong broker, restart it, and run \`apogee doctor\` at its site`
+      const advice = rival.isOld
+        ? 'Stop that site, upgrade it, and start it with standbyOf'
+        : 'Add standbyOf to the settings of the wrong broker, restart it, and run `apogee doctor` again'
+      const message = `${rival.address} at the other site also accepts writes. ${advice}`
       return { code: 'STANDBY_TWO_PRIMARIES', message }
     }
     return (
-      this.source.problem ?? (this.standbys.some((peer) => this.isConnected(peer)) ? null : ABSENT)
+      this.source.problem ??
+      (this.standbys.some((peer) => this.isConnected(peer)) ? null : this.absence)
     )
   }
 
@@ -166,7 +241,10 @@ export class Site {
 
   private reportOf(peer: SitePeer): StandbyReport | null {
     const lag = this.meters.get(peer)?.lag
-    return lag ? { address: peer.address, isConnected: this.isConnected(peer), lag } : null
+    const lacksStandbyOf = peer.note!.lacksStandbyOf === true
+    return lag
+      ? { address: peer.address, isConnected: this.isConnected(peer), lag, lacksStandbyOf }
+      : null
   }
 
   private measure(peer: SitePeer): Promise<void> {
@@ -176,9 +254,10 @@ export class Site {
     return meter.measure(peer.note!.logEnd)
   }
 
-  private note(): SiteNote {
+  private note(isSameSite: boolean, isListed = false): SiteNote {
     const { advertised, config, ha, identity, siteFile, store, topics } = this.deps
-    const { before, epoch, forkAt, otherSites, previousEpoch, role } = siteFile.state
+    const { before, epoch, followed, forkAt, otherSites, previousEpoch, role } = siteFile.state
+    const { standby } = this
     return {
       epoch,
       previousEpoch,
@@ -198,6 +277,12 @@ export class Site {
       source: this.source.address,
       sourceFailure: this.source.isMaster ? (this.source.problem?.message ?? '') : '',
       stateVersion: topics.dataVersion.stateVersion,
+      followed: isSameSite && standby === null ? followed : undefined,
+      expectedSite: isListed && !isSameSite ? followed?.site : undefined,
+      place: standby?.place,
+      lacksStandbyOf: this.lacksStandbyOf,
+      defects: isSameSite ? standby?.defects : undefined,
+      notReady: standby?.notReady,
     }
   }
 
@@ -224,7 +309,7 @@ export class Site {
   }
 
   private tick(): void {
-    const { siteFile, topics } = this.deps
+    const { topics } = this.deps
     this.timer = null
     this.source.review()
     this.roles.overruleWitness()
@@ -233,14 +318,13 @@ export class Site {
       setMark(topics, null)
     if (!this.hasOtherSite) return
     for (const peer of this.standbys) if (!this.peers.isReachable(peer)) void this.measure(peer)
-    this.standby?.tick()
-    void this.peers.exchangeAll(siteFile.state.otherSites)
+    if (this.standby === null) {
+      const ends = this.peers.remote.flatMap(({ note }) =>
+        note?.role === 'standby' ? note.logEnd : [],
+      )
+      this.absent.tick(ends, this.source.isMaster)
+    } else this.standby.tick()
+    void this.peers.exchangeAll(this.askedSites)
     this.tickLater()
   }
-}
-
-const ABSENT: SiteProblem = {
-  code: 'STANDBY_ABSENT',
-  message:
-    'no standby is replicating. Run `apogee doctor` at the standby site, or `apogee standby forget` if it was removed',
 }

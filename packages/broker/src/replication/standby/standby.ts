@@ -1,19 +1,30 @@
-import { LimitedLog, shellWord } from '@apogee/base'
+import { LimitedLog } from '@apogee/base'
 import { sleep } from '@apogee/env'
 import type { SiteProblem } from '@apogee/protocol'
-import { ApogeeRequestCode, ResponseCode, type StandbyLag } from '@apogee/protocol'
+import {
+  ApogeeRequestCode,
+  NotReady,
+  ResponseCode,
+  type StandbyLag,
+  withoutSettings,
+} from '@apogee/protocol'
 import { nameServers } from '../../config/name-server-addresses.ts'
+import { parseRaftPeers } from '../../config/raft-group.ts'
+import { sendObstacle } from '../../send/send-obstacle.ts'
 import { agedLag } from './lag-meter.ts'
+import { connectionLost, diverged, unreachable } from './link-problems.ts'
 import { copyOrderConfig } from './order-config.ts'
+import { PrimarySurvey } from './primary-survey.ts'
+import { defectsOf, notReadyOf } from './readiness.ts'
 import type { SiteDeps } from './site-deps.ts'
 import type { SiteNote } from './site-note.ts'
-import type { SitePeers } from './site-peers.ts'
-import { markIn } from './write-stop.ts'
+import type { SitePeer, SitePeers } from './site-peers.ts'
+import { markIn, type SwitchMark } from './write-stop.ts'
 
-/** Interval for the users and the order configurations, which are not in the log. */
+/** Interval for the users, settings and order configurations, which are not in the log. */
 const OUTSIDE_LOG_MS = 5000
-/** A planned switch does not stop the writes for a standby that is further behind. */
-const SWITCH_LAG_MS = 2000
+/** The tables count as current for this long after they were due. Large ones are copied less often. */
+const TABLES_LATE_MS = 60_000
 const CATCH_UP_MS = 10_000
 const POLL_MS = 5
 
@@ -24,19 +35,25 @@ export class Standby {
   private readonly limited: LimitedLog
   /** The master's latest measurement, and the monotonic time of the request for it. */
   private measured: { lag: StandbyLag; atMs: number } | null = null
+  private readonly survey: PrimarySurvey
   private outsideLogDueMs = 0
+  /** Why the users or settings are not current; empty if they are. */
+  private outsideLogFailure = "it has not copied the primary's users and settings yet"
   private isSaving = false
 
   constructor(deps: SiteDeps, peers: SitePeers) {
     this.deps = deps
     this.peers = peers
+    this.survey = new PrimarySurvey(deps, peers)
     this.limited = new LimitedLog(deps.log, () => deps.env.clock.monotonicMs())
   }
 
   /** The reachable master of the latest election. */
   get master(): SiteNote | null {
     const reachable = this.peers.remote.filter((peer) => this.peers.isReachable(peer))
-    const masters = reachable.map(({ note }) => note!).filter(({ source }) => source !== '')
+    const masters = reachable
+      .filter(({ note }) => note!.source !== '')
+      .map(({ address, note }) => ({ ...note!, address }))
     return masters.sort((a, b) => b.epoch - a.epoch || b.stateVersion - a.stateVersion)[0] ?? null
   }
 
@@ -84,21 +101,88 @@ export class Standby {
           message: `${blocked.address} ${blocked.note!.sourceFailure}`,
         }
       const failures = this.peers.remote.flatMap(({ address, failure }) =>
-        failure === '' ? [] : ` ${address}: ${failure}.`,
+        failure === '' ? [] : `${address}: ${failure}`,
       )
-      const message = `no master of ${config.values.brokerName} responds at the site with the NameServers ${siteFile.state.otherSites[0]}.${failures.join('')} Check the link and standbyOf. If that site is lost, run \`apogee standby switch --accept-loss\``
-      return { code: 'STANDBY_PRIMARY_UNREACHABLE', message }
+      if (this.peers.nameServerFailure !== '') failures.push(this.peers.nameServerFailure)
+      return unreachable(config.values.brokerName, siteFile.state.otherSites[0] ?? '', failures)
     }
     const { masterAddress, problem } = ha.slave!.status
     if (problem?.code === 'HA_DIVERGED_TOO_FAR')
       return diverged(config.values.brokerName, siteFile.state.isSeeded)
-    if (problem?.code === 'HA_CONNECTION_LOST') {
-      const message = `the replication port ${masterAddress} cannot be used: ${problem.message}. Check the firewall, and haAllowedPeers at the primary site`
-      return { code: problem.code, message }
-    }
+    if (problem?.code === 'HA_CONNECTION_LOST') return connectionLost(masterAddress, problem)
     if (problem !== null || slave!.tables.failure === '') return problem
     const message = `topics, groups and offsets cannot be copied: ${slave!.tables.failure}`
     return { code: 'STANDBY_TABLES_FAILED', message }
+  }
+
+  /** See SiteNote.place. */
+  get place(): string {
+    const { config, siteFile } = this.deps
+    if (siteFile.configured === 'member') return config.values.dLegerSelfId
+    return this.group === null ? siteFile.configured : 'n0'
+  }
+
+  get defects(): SiteProblem[] {
+    const { config, env, outer, slave, store } = this.deps
+    const ageMs = env.clock.monotonicMs() - slave!.tables.fetchedAsOfMs
+    const hasTables = ageMs < config.values.haMetadataIntervalMs + TABLES_LATE_MS
+    return defectsOf({
+      link: this.problem,
+      lagMs: this.source === null ? null : (this.lag?.ms ?? null),
+      outdated: hasTables ? this.outsideLogFailure : 'its topics and offsets are not current',
+      isRepairing: store.damageReport.open.some(
+        ({ isLost, kind }) => !isLost && (kind === 'record' || kind === 'log_file'),
+      ),
+      lacksUnconsumed: this.survey.lacksUnconsumed,
+      settingChanges: this.survey.settingChanges,
+      sendObstacle: sendObstacle({ ...this.deps, clock: env.clock }),
+      isRegistered: outer.registeredCount > 0,
+    })
+  }
+
+  /** See SiteStatus.notReady. A witness is not counted, because nothing shows that it runs before the group exists. */
+  get notReady(): SiteProblem[] {
+    const { config, siteFile } = this.deps
+    const { inSyncReplicas, minInSyncReplicas } = config.values
+    const { group, peers, place } = this
+    const ofPair = siteFile.isSyncMaster ? Math.max(inSyncReplicas, minInSyncReplicas) : 1
+    const isMember = ({ isSameSite }: SitePeer): boolean =>
+      isSameSite ? group !== null : this.master?.isRaft === true
+    return notReadyOf({
+      place,
+      defects: this.defects,
+      isSeeded: siteFile.state.isSeeded,
+      replicaPlaces: group?.filter((id) => id !== place) ?? ['slave'],
+      copiesNeeded: group === null ? ofPair : Math.floor(group.length / 2) + 1,
+      colleagues: peers.local
+        .filter((peer) => peers.isReachable(peer) && peer.failure === '')
+        .map(({ address, note }) => ({ ...note!, address })),
+      oldMembers: peers.old.filter(isMember).map(({ address }) => address),
+    })
+  }
+
+  /** The member IDs of the Raft group that a promotion would found; null if it would found none. */
+  private get group(): string[] | null {
+    const { config, siteFile } = this.deps
+    const { group } = siteFile.state
+    const hasFounded = group !== '' && !config.isSet('enableDLegerCommitLog')
+    if (siteFile.configured !== 'member' && !hasFounded) return null
+    return [...(parseRaftPeers(config.values.dLegerPeers || group)?.keys() ?? [])]
+  }
+
+  /** Returns the first reason why a planned switch must not happen now, or null. */
+  objection(ignoresSettings: boolean): SiteProblem | null {
+    const { store } = this.deps
+    const reasons = ignoresSettings ? withoutSettings(this.notReady) : this.notReady
+    const lasting = reasons.find(({ code }) => code !== NotReady.BEHIND)
+    if (lasting !== undefined) return lasting
+    // The store notices a full disk only at its next retention pass.
+    if (store.measureDisk().usedRatio > store.options.retention.fullRatio)
+      return {
+        code: NotReady.REJECTS_SENDS,
+        message: 'it would reject sends, because its disk is full',
+      }
+    return reasons[0] ?? null
   }
 
   heard({ lag }: SiteNote, askedMs: number | null): void {
@@ -120,19 +204,22 @@ export class Standby {
   }
 
   /** Stops the primary's writes, and copies everything. Resolves to null when nothing is missing. */
-  async drain(epoch: number): Promise<SiteProblem | null> {
+  async drain(
+    { attempt, epoch }: Omit<SwitchMark, 'storeId'>,
+    ignoresSettings: boolean,
+  ): Promise<SiteProblem | null> {
     const { env, identity, slave, store, topics } = this.deps
     const { clock } = env
-    const { lag, source } = this
+    const { peers, source } = this
     if (this.master === null) return this.problem
     if (source === null) return failed(this.problem?.message ?? 'the standby is connecting')
-    if (lag === null || lag.ms > SWITCH_LAG_MS)
-      return {
-        code: 'STANDBY_BEHIND',
-        message: 'the standby is more than 2 s behind: wait until it has caught up',
-      }
-    if (!(await this.copyOutsideLog(source))) return failed('the users could not be copied')
-    const mark = { epoch: String(epoch), storeId: identity.storeId }
+    await Promise.all([
+      this.copyOutsideLog(source),
+      ...peers.local.map((one) => peers.exchange(one)),
+    ])
+    const objection = this.objection(ignoresSettings)
+    if (objection !== null) return objection
+    const mark = { epoch: String(epoch), storeId: identity.storeId, ...(attempt && { attempt }) }
     const response = await this.peers
       .ask(source.address, ApogeeRequestCode.STOP_SITE_WRITES, mark)
       .catch((error: Error) => error.message)
@@ -149,8 +236,7 @@ export class Standby {
     return failed('the standby has not caught up within 10 s')
   }
 
-  /** Resolves to whether the users are equal to the master's. */
-  private async copyOutsideLog(source: SiteNote): Promise<boolean> {
+  private async copyOutsideLog(source: SiteNote): Promise<void> {
     const { client, config, env, siteFile, users } = this.deps
     const sources = nameServers(siteFile.state.otherSites[0] ?? '')
     this.outsideLogDueMs = Number.POSITIVE_INFINITY
@@ -161,9 +247,18 @@ export class Standby {
         'Order configurations could not be copied to a NameServer of the standby site; the standby retries',
       ),
     )
-    const [hasUsers] = await Promise.all([users.exchangeWith(source.address), order])
-    this.outsideLogDueMs = env.clock.monotonicMs() + OUTSIDE_LOG_MS
-    return hasUsers
+    const surveyed = this.survey.refresh(source).then(
+      () => '',
+      ({ message }: Error) => `the primary's settings could not be copied: ${message}`,
+    )
+    const [hasUsers, failure] = await Promise.all([
+      users.exchangeWith(source.address),
+      surveyed,
+      order,
+    ])
+    this.outsideLogFailure = hasUsers ? failure : 'the users could not be copied'
+    this.outsideLogDueMs =
+      env.clock.monotonicMs() + (this.outsideLogFailure === '' ? OUTSIDE_LOG_MS : 0)
   }
 
   private async recordFollowing({ isRaft }: SiteNote): Promise<void> {
@@ -177,21 +272,6 @@ export class Standby {
       await siteFile.change(store.configChecksums, () => change).catch(() => null)
     this.isSaving = false
   }
-}
-
-function diverged(brokerName: string, canBePromoted: boolean): SiteProblem {
-  const advice = [
-    ...(canBePromoted
-      ? [
-          "To keep the standby's, stop the primary and run `apogee standby switch --accept-loss`. If its store was lost, start it with standbyOf.",
-        ]
-      : []),
-    `To keep the primary's, run \`apogee broker resolve-divergence -b ${shellWord(brokerName)} --keep master\` with the NameServers of the standby site.`,
-    "The other side's messages are saved, and can be resent",
-  ]
-  const cause =
-    "the standby has messages that the primary lacks, probably because the primary's store was lost or restored"
-  return { code: 'STANDBY_DIVERGED', message: `${cause}. ${advice.join(' ')}` }
 }
 
 export function failed(reason: string): SiteProblem {

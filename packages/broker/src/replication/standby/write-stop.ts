@@ -13,28 +13,30 @@ export interface SwitchMark {
   readonly epoch: number
   /** The standby that decides whether the switch happens. */
   readonly storeId: string
+  /** The command that decides instead, if the switch has stages. */
+  readonly attempt?: string | null
 }
 
 /** As a part of the topic table, the mark survives restarts, and every later leader has it. */
 export function markIn(topics: TopicConfigManager): SwitchMark | null {
   const text = topics.select(SystemTopic.SELF_TEST)?.attributes.get(ATTRIBUTE)
   if (text === undefined) return null
-  const [epoch, storeId = ''] = text.split(':')
-  return { epoch: Number(epoch), storeId }
+  const [epoch, storeId = '', attempt] = text.split(':')
+  return { epoch: Number(epoch), storeId, ...(attempt && { attempt }) }
 }
 
 export function setMark(topics: TopicConfigManager, mark: SwitchMark | null): void {
   const topic = topics.select(SystemTopic.SELF_TEST)!
   const attributes = new Map(topic.attributes)
   if (mark === null) attributes.delete(ATTRIBUTE)
-  else attributes.set(ATTRIBUTE, `${mark.epoch}:${mark.storeId}`)
+  else attributes.set(ATTRIBUTE, [mark.epoch, mark.storeId, mark.attempt ?? []].flat().join(':'))
   topics.applyTopics([topic.with({ attributes })])
   topics.touch()
 }
 
 /**
  * The primary's side of a switch. No timeout resumes the writes, because the standby may have been promoted. Only that
- * standby can say that it was not, or the operator can overrule it with a later epoch.
+ * standby, or the command that prepared it, can say that it was not. The operator can overrule it with a later epoch.
  */
 export class WriteStop {
   isStopped = false
@@ -42,6 +44,7 @@ export class WriteStop {
   onChange: () => void = () => {}
   private readonly deps: SiteDeps
   private isFenced = false
+  private abortedAttempt = ''
   /** Monotonic time at which this broker first saw the current mark. */
   private seen = { epoch: 0, atMs: 0 }
 
@@ -73,6 +76,7 @@ export class WriteStop {
       await sleep(env.clock, POLL_MS)
     if (isDeposed()) return 'the broker is not the master'
     if (mark.epoch <= siteFile.state.epoch) return 'a later switch has happened'
+    if (mark.attempt === this.abortedAttempt) return 'the switch was aborted'
     if ((this.pending ?? mark).storeId !== mark.storeId) return 'another standby has begun a switch'
     log.warn(
       { event: 'site_writes_stopped', standby: mark.storeId },
@@ -97,8 +101,19 @@ export class WriteStop {
     const { pending } = this
     if (pending === null || note.storeId !== pending.storeId || askedMs <= this.seen.atMs) return
     if (note.role !== 'standby' || note.isSwitching || note.epoch >= pending.epoch) return
+    this.resume(note.address)
+  }
+
+  /** On the master. The request to stop may still be under way. */
+  abort(attempt: string): void {
+    const { pending } = this
+    this.abortedAttempt = attempt
+    if (pending?.attempt === attempt) this.resume(pending.storeId)
+  }
+
+  private resume(standby: string): void {
     this.deps.log.warn(
-      { event: 'site_switch_abandoned', standby: note.address },
+      { event: 'site_switch_abandoned', standby },
       'The standby has not completed the switch; this broker accepts writes again',
     )
     setMark(this.deps.topics, null)

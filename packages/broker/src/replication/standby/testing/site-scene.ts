@@ -93,6 +93,7 @@ export class SiteScene {
   readonly roles: RoleSwitch
   /** The outcomes of the fakes. Draining and saving take 10 ms each. */
   drainProblem: SiteProblem | null = null
+  objection: SiteProblem | null = null
   saveError: Error | null = null
   tableError: Error | null = null
   isDurable = true
@@ -119,7 +120,7 @@ export class SiteScene {
     this.siteFile = { ...siteFile, configured: 'master' }
     const deps = this.fakeDeps(values)
     this.writes = new WriteStop(deps)
-    const drain = async (epoch: number): Promise<SiteProblem | null> => {
+    const drain = async ({ epoch }: { epoch: number }): Promise<SiteProblem | null> => {
       this.calls.push(`drain ${epoch}`)
       await sleep(this.clock, 10)
       return this.drainProblem
@@ -130,7 +131,9 @@ export class SiteScene {
     }
     this.roles = new RoleSwitch(deps, {
       peers: Object.assign(this.peers, { exchange }),
-      standby: isStandby ? Object.assign(this.standby, { drain }) : null,
+      standby: isStandby
+        ? Object.assign(this.standby, { drain, objection: () => this.objection })
+        : null,
       writes: this.writes,
     } as unknown as ConstructorParameters<typeof RoleSwitch>[1])
   }

@@ -1,0 +1,46 @@
+// The texts of a standby that does not replicate. Each begins with the fact and the action, and ends with the details.
+import { shellWord } from '@apogee/base'
+import type { SiteProblem } from '@apogee/protocol'
+
+const TLS_FAILURE = /certificate|\bTLS\b|\bSSL\b/i
+const TLS_ADVICE =
+  "Check the TLS settings: each site must trust the other's certificates, and these must name the addresses that it uses"
+
+/** `failures` are those of the other site's servers. */
+export function unreachable(
+  brokerName: string,
+  site: string,
+  failures: readonly string[],
+): SiteProblem {
+  const code = 'STANDBY_PRIMARY_UNREACHABLE'
+  const fact = `no master of ${brokerName} responds at the site with the NameServers ${site}`
+  const ofTls = failures.find((one) => TLS_FAILURE.test(one))
+  if (ofTls !== undefined) return { code, message: `${fact}. ${TLS_ADVICE} (${ofTls})` }
+  const more = failures.length > 1 ? `; ${failures.length - 1} more failed` : ''
+  const details = failures.length === 0 ? '' : ` (${failures[0]}${more})`
+  const advice =
+    'If that site is lost, run `apogee standby switch --accept-loss`. Otherwise, check the link and standbyOf'
+  return { code, message: `${fact}. ${advice}${details}` }
+}
+
+export function connectionLost(address: string, { code, message }: SiteProblem): SiteProblem {
+  const advice = TLS_FAILURE.test(message)
+    ? TLS_ADVICE
+    : 'Check the firewall, and haAllowedPeers at the primary site'
+  return { code, message: `the replication port ${address} cannot be used: ${message}. ${advice}` }
+}
+
+export function diverged(brokerName: string, canBePromoted: boolean): SiteProblem {
+  const advice = [
+    ...(canBePromoted
+      ? [
+          "To keep the standby's, stop the primary and run `apogee standby switch --accept-loss`. If its store was lost, start it with standbyOf.",
+        ]
+      : []),
+    `To keep the primary's, run \`apogee broker resolve-divergence -b ${shellWord(brokerName)} --keep master\`.`,
+    "The other side's messages are saved, and can be resent",
+  ]
+  const cause =
+    "the standby has messages that the primary lacks, probably because the primary's store was lost or restored"
+  return { code: 'STANDBY_DIVERGED', message: `${cause}. ${advice.join(' ')}` }
+}
