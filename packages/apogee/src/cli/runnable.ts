@@ -18,6 +18,7 @@ const ASKING: ReadonlySet<string> = new Set([
 /** Verbs of `cluster` that concern only this machine. */
 const LOCAL: ReadonlySet<string> = new Set(['start', 'status', 'stop', 'kill', 'pause', 'resume'])
 const CONNECTION = /^(?:-n|--namesrvAddr|--context|--tls-(?:ca|cert|key))(?:=(.*))?$/s
+const CREDENTIALS = /^(?:--context|--tls-(?:ca|cert|key))(?:=(.*))?$/s
 
 /** Returns how to call this program in the shell from which it was started. */
 export function programName({ environment }: Pick<CliIo, 'environment'>): string {
@@ -29,7 +30,9 @@ export function programName({ environment }: Pick<CliIo, 'environment'>): string
 export function runnable(text: string, io: Pick<CliIo, 'environment' | 'words'>): string {
   return text.replace(/`apogee\b([^`]*)`/g, (_, rest: string) => {
     const given = io.words ?? []
-    const connection = asksCluster(rest.trim().split(/\s+/)) ? connectionOf(given) : ''
+    // A command for another site has its own NameServers.
+    const inherited = / -n \S/.test(rest) ? CREDENTIALS : CONNECTION
+    const connection = asksCluster(rest.trim().split(/\s+/)) ? optionsOf(given, inherited) : ''
     const [noun, verb = '', ...options] = rest.trim().split(/\s+/)
     const needsDir = noun === 'cluster' && LOCAL.has(verb) && dirOptionOf(options) === ''
     const topic = topicOf(given)

@@ -29,7 +29,7 @@ export async function writeError(io: CliIo, error: unknown, style: ErrorStyle): 
   }
   const head = io.err.style('red', 'apogee:')
   await io.err.write(
-    `${head} ${printableText(report.message)} ${io.err.style('dim', `[${report.code}]`)}\n`,
+    `${head} ${printableText(runnable(report.message, io))} ${io.err.style('dim', `[${report.code}]`)}\n`,
   )
   if (report.hint !== undefined) await io.err.write(`  hint: ${printableText(report.hint)}\n`)
   if (style.isVerbose || isUnexpected) await io.err.write(`${printableText(stack)}\n`)

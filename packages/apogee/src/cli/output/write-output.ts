@@ -51,6 +51,6 @@ export async function writeWarning(io: CliIo, warning: string): Promise<void> {
 }
 
 function problemLine(io: CliIo, problem: Problem): string {
-  const text = `apogee: ${printableLine(problem.target)}: ${printableLine(problem.message)} [${problem.code}]`
+  const text = `apogee: ${printableLine(problem.target)}: ${printableLine(runnable(problem.message, io))} [${problem.code}]`
   return `${io.err.style('yellow', text)}\n`
 }

@@ -11,6 +11,7 @@ import { connectionAdmin } from '../../cli/context/open-admin.ts'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import type { CliIo } from '../../cli/io.ts'
 import { printableLine } from '../../cli/output/printable.ts'
+import { runnable } from '../../cli/runnable.ts'
 import { throwIfInterrupted } from '../../cli/session.ts'
 import { readSpan } from '../../cli/time-expression.ts'
 
@@ -120,7 +121,7 @@ export function doctorText({ checks, counts }: DoctorJson, io: CliIo, isVerbose:
     const head = `${io.out.style(color, mark.padEnd(MARK_WIDTH))} ${printableLine(shown)}: ${printableLine(message)}`
     return hint === undefined || (kind === 'ok' && !isVerbose)
       ? [head]
-      : [head, `${' '.repeat(MARK_WIDTH + 1)}${printableLine(hint)}`]
+      : [head, `${' '.repeat(MARK_WIDTH + 1)}${printableLine(runnable(hint, io))}`]
   })
   const plural = (count: number, word: string): string =>
     `${count} ${word}${count === 1 ? '' : 's'}`
