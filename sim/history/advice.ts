@@ -177,7 +177,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     },
   ],
   [
-    /`apogee standby switch` with the NameServers of the site that is to be/,
+    /`apogee standby switch` to make this site the primary/,
     (history) => {
       const { primary } = history.scene
       if (!hasOnlyStandbys(history)) return history.switchTo(primary, false)
@@ -201,6 +201,19 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
           [...outcomes, ...problems.map(({ message }) => message)].join(', '),
         )
       }
+    },
+  ],
+  [
+    /add standbyOf=(\S+) to the settings of each broker at the standby site/,
+    async ({ scene }, { site, text }, [, nameServers]) => {
+      const isHere = text.startsWith('is a standby')
+      const servers = scene.servers.filter((one) => (one.site === site) === isHere)
+      // In a half-switched cluster, the setting would make the other names standbys too.
+      const names = servers
+        .filter(({ services }) => services?.siteFile.isStandby)
+        .map(({ brokerName }) => brokerName)
+      for (const server of servers.filter(({ brokerName }) => names.includes(brokerName)))
+        await scene.whileStopped(server, () => void (server.values.standbyOf = nameServers!))
     },
   ],
   [

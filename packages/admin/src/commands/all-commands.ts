@@ -77,6 +77,7 @@ import {
 } from './offset/reset-offset.ts'
 import { reportingCommand } from './partial-output.ts'
 import { standbyForget, standbyStatus, standbySwitch } from './standby/site-commands.ts'
+import { standbyUndo } from './standby/undo-command.ts'
 import { standbyResend, standbyUnreplicated } from './standby/unreplicated-commands.ts'
 import { queryCq } from './stats/query-cq.ts'
 import { statsAll } from './stats/stats-all.ts'
@@ -101,6 +102,7 @@ export const adminCommands: readonly AdminCommand[] = [
   clusterCanStop,
   standbyStatus,
   standbySwitch,
+  standbyUndo,
   standbyUnreplicated,
   standbyResend,
   standbyForget,

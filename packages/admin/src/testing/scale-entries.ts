@@ -14,7 +14,7 @@ export const NEEDS_RAFT: RegExp =
 
 /** These repair a failure that the cluster does not have, so they are refused after their requests. */
 export const REFUSED: RegExp =
-  /[dD]ivergences?(?:\.plan|\.resolve|$)|staleMember|standby\.switch|accept-?[lL]oss|skip-?[mM]essage/
+  /[dD]ivergences?(?:\.plan|\.resolve|$)|staleMember|standby\.switch|standby.undo|accept-?[lL]oss|skip-?[mM]essage/
 
 /** Runs until it is interrupted. */
 export const ENDLESS = 'cluster rt'
@@ -51,6 +51,7 @@ export const MORE_OPERATIONS: Readonly<Record<string, Arguments>> = {
   'maintenance.canStop': [broker],
   'standby.plan': [],
   'standby.switch': [],
+  'standby.undo': [],
   'standby.unreplicated': [],
   'standby.resend': [],
   'raft.members': [broker],
@@ -112,6 +113,7 @@ export const MORE_OPERATIONS: Readonly<Record<string, Arguments>> = {
 export const MORE_COMMANDS: Readonly<Record<string, string>> = {
   'cluster can-stop': broker,
   'standby switch': '--dry-run',
+  'standby undo': '',
   'standby forget': '',
   'standby unreplicated': '',
   'standby resend': '',

@@ -57,6 +57,12 @@ export class TwoSites extends AdminWorld {
     await this.pass(8000)
   }
 
+  /** Follows the advice of a switch away from the first site. */
+  async addStandbyOf(): Promise<void> {
+    for (const { values } of this.primaries) values.standbyOf = NAMESRV
+    await this.boot(...this.primaries)
+  }
+
   /** Separates the sites. The operator still reaches both. */
   async cutLink(): Promise<void> {
     const hostsOf = (nodes: BrokerNode[]): string[] => nodes.map(({ host }) => host)

@@ -1,26 +1,18 @@
 import { compareText } from '@apogee/base'
 import type { StandbyLag } from '@apogee/protocol'
+import { standbyOfAdvice } from '../../operations/standby/site-status.ts'
 import type { SiteSelection } from '../../operations/standby/sites.ts'
-import type { BrokerSite } from '../../operations/standby/standby-operations.ts'
+import type { BrokerSite, SwitchResult } from '../../operations/standby/standby-operations.ts'
 import {
   lastMessageText,
   requireUnblocked,
+  type SwitchPlan,
   type SwitchPlanOptions,
   type SwitchStep,
 } from '../../operations/standby/switch-plan.ts'
-import {
-  type AdminCommand,
-  type AdminOption,
-  command,
-  type Row,
-  type TableOutput,
-} from '../command.ts'
+import { type AdminCommand, command, type Row, type TableOutput } from '../command.ts'
 import { column, countOf, done, type Extras, numbers, table, wide } from '../shared/output.ts'
-
-export const SITE_SELECTION: readonly AdminOption[] = [
-  { flags: '-c, --clusterName <name>', key: 'clusterName', help: 'only this cluster' },
-  { flags: '-b, --brokerName <name>', key: 'brokerName', help: 'only this broker name' },
-]
+import { SITE_SELECTION } from './site-selection.ts'
 
 const LAG_COLUMNS = [
   numbers('lagMs', 'LAG', {
@@ -49,6 +41,20 @@ function stateOf({ site }: BrokerSite): string | null {
     : 'disconnected'
 }
 
+function warningsOf({ brokerName, name, saved, site }: BrokerSite): string[] {
+  const reasons = [site?.problem ?? [], site?.notReady ?? []].flat()
+  const warnings = reasons.map((one) => {
+    const subject = one.code === site!.problem?.code ? '' : 'the standby is not ready: '
+    return `${name}: ${subject}${one.message} [${one.code}]`
+  })
+  if (site?.lacksStandbyOf) warnings.push(standbyOfAdvice(site.otherSites[0] ?? ''))
+  if (saved !== null && (saved.messages > 0 || saved.isPartial))
+    warnings.push(
+      `${brokerName} has messages that the primary lacks: run \`apogee standby resend\``,
+    )
+  return warnings
+}
+
 /** Codes 106, 28. */
 export const standbyStatus: AdminCommand = command<SiteSelection>({
   name: null,
@@ -59,7 +65,7 @@ export const standbyStatus: AdminCommand = command<SiteSelection>({
   async run({ admin }, options) {
     const { problems, results } = await admin.standby.status(options)
     const rows = results.map((broker) => {
-      const { address, brokerName, name, site } = broker
+      const { address, brokerName, name, saved, site } = broker
       const { lag, lastMessageMs, ...rest } = site ?? {
         role: 'primary',
         lag: null,
@@ -70,7 +76,13 @@ export const standbyStatus: AdminCommand = command<SiteSelection>({
         broker: brokerName,
         address,
         state: stateOf(broker),
+        isReady: site?.notReady === undefined ? null : site.notReady.length === 0,
         ...lagCells(lag),
+        unreplicated:
+          saved === null || (saved.messages === 0 && saved.problems.length > 0)
+            ? null
+            : saved.messages,
+        hasMoreUnreplicated: saved?.isPartial ?? false,
         lastMessageAtMs: lastMessageMs,
         ...rest,
       }
@@ -79,7 +91,13 @@ export const standbyStatus: AdminCommand = command<SiteSelection>({
       column('name', 'BROKER'),
       column('role', 'ROLE'),
       column('state', 'STATE'),
+      column('isReady', 'READY'),
       ...LAG_COLUMNS,
+      numbers('unreplicated', 'TO RESEND', {
+        shown: (row) =>
+          row['hasMoreUnreplicated'] ? `${String(row['unreplicated'])}+` : row['unreplicated'],
+      }),
+      column('source', 'SOURCE'),
       column('otherSites', 'OTHER SITE'),
       ...wide(
         column('address', 'ADDRESS'),
@@ -88,9 +106,7 @@ export const standbyStatus: AdminCommand = command<SiteSelection>({
         column('reseededAtMs', 'RESEEDED'),
       ),
     ]
-    const warnings = results.flatMap(({ name, site }) =>
-      site?.problem ? `${name}: ${site.problem.message} [${site.problem.code}]` : [],
-    )
+    const warnings = [...new Set(results.flatMap(warningsOf))]
     return table(
       columns,
       rows.sort((a, b) => compareText(a.name, b.name)),
@@ -115,6 +131,26 @@ function stepTable(steps: readonly SwitchStep[], extras: Extras): TableOutput {
     })),
     extras,
   )
+}
+
+function overruleTexts(steps: readonly SwitchStep[]): string[] {
+  return steps
+    .filter(({ overrules }) => overrules)
+    .map(
+      ({ brokerName }) =>
+        `${brokerName} stays the primary here. If the other site has been promoted, it becomes a standby at the next contact, and sets its new messages aside`,
+    )
+}
+
+function skippedTexts({ skipped }: SwitchPlan): string[] {
+  return skipped.map(({ reason }) => reason)
+}
+
+/** What remains to be done after a switch. */
+export function switchWarnings({ results, standbyOf, warnings }: SwitchResult): string[] {
+  const hasSwitched = results.some(({ action }) => action === 'switch' || action === 'promote')
+  const advice = hasSwitched ? [`if you have not yet done so, ${standbyOfAdvice(standbyOf)}`] : []
+  return [...warnings, ...lossTexts(results), ...overruleTexts(results), ...advice]
 }
 
 function lossTexts(steps: readonly SwitchStep[]): string[] {
@@ -166,36 +202,37 @@ export const standbySwitch: AdminCommand = command<
     if (options.isDry) return null
     const plan = await admin.standby.plan(options)
     requireUnblocked(plan)
-    await preview?.(stepTable(plan.steps, { warnings: plan.warnings }))
+    await preview?.(stepTable(plan.steps, { warnings: [...plan.warnings, ...skippedTexts(plan)] }))
     const effect = options.acceptsLoss
       ? 'A standby that cannot reach its primary is promoted without the messages that it lacks'
       : 'Writes pause briefly, and no message is lost'
     const site = `The site at ${admin.transport.namesrvAddrs.join(';')} will be the primary`
-    return `${[site, effect, ...lossTexts(plan.steps)].join('. ')}.`
+    return `${[site, effect, ...lossTexts(plan.steps), ...overruleTexts(plan.steps)].join('. ')}.`
   },
   async run({ admin, progress, signal }, options) {
     if (options.isDry) {
-      const { obstacles, steps, warnings } = await admin.standby.plan(options)
+      const plan = await admin.standby.plan(options)
+      const obstacles = [...plan.obstacles, ...skippedTexts(plan)]
       return {
-        ...stepTable(steps, { warnings: [...warnings, ...obstacles] }),
+        ...stepTable(plan.steps, { warnings: [...plan.warnings, ...obstacles] }),
         isNegative: obstacles.length > 0,
       }
     }
     progress?.('switching')
-    const { problems, results, warnings } = await admin.standby.switch({
+    const result = await admin.standby.switch({
       ...options,
       waitMs: options.wait * 1000,
       signal,
     })
-    const losses = lossTexts(results)
+    const { problems, results } = result
     const notes = [
       problems.length > 0
-        ? 'the switch is incomplete: repeat the command'
+        ? 'the switch has failed or is incomplete: remove the cause, and repeat the command'
         : `this site is the primary: point applications at ${admin.transport.namesrvAddrs.join(';')}`,
     ]
-    if (losses.length > 0)
+    if (lossTexts(results).length > 0)
       notes.push('when the other site is back, run `apogee standby unreplicated`')
-    return stepTable(results, { problems, notes, warnings: [...warnings, ...losses] })
+    return stepTable(results, { problems, notes, warnings: switchWarnings(result) })
   },
 })
 

@@ -43,6 +43,9 @@ test('a half-switched cluster is reported, and the same command finishes and rev
   equal(await cells(world, 'switch', 'action', { acceptsLoss: true }), 'none,switch')
   await world.send('orders', 1, { brokerName: 'broker-2' })
   await world.pass(8000)
+  match(await world.findings(), /has standbys without the setting standbyOf: 10.0.0.1/)
+  match(await world.findings(world.first), /is a standby without the setting standbyOf/)
+  await world.addStandbyOf()
   deepEqual([await world.findings(), await world.findings(world.first)], ['', ''])
   deepEqual((await world.settle(world.first.standby.switch())).problems, [])
   await world.sendFirst('back')
@@ -52,7 +55,10 @@ test('different data settings, or a remembered name without a standby, prevent e
   const world = await TwoSites.open('masters')
   world.standbys[1]!.values.messageDelayLevel = '1s 2s'
   await world.boot(world.standbys[1]!)
-  await rejects(world.run('standby switch'), /nothing was switched.*broker-2 has messageDelayLevel/)
+  await rejects(
+    world.run('standby switch'),
+    /nothing was switched.*broker-2 is not ready: it has messageDelayLevel/,
+  )
   const dryRun = { isDry: true, ignoresSettings: true }
   equal((await world.run('standby switch', dryRun)).isNegative, false)
   await world.startBroker(3, { namesrvAddr: world.first.transport.namesrvAddrs[0]! })

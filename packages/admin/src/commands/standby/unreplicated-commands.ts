@@ -6,7 +6,7 @@ import type {
 } from '../../operations/standby/unreplicated.ts'
 import { type AdminCommand, command, type Row, type TableOutput } from '../command.ts'
 import { column, countOf, numbers, table, wide } from '../shared/output.ts'
-import { SITE_SELECTION } from './site-commands.ts'
+import { SITE_SELECTION } from './site-selection.ts'
 
 const COLUMNS = [
   column('msgId', 'MESSAGE ID'),

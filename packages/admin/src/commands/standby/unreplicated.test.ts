@@ -113,7 +113,7 @@ test('every kind of message that three members saved is delivered once, or repor
   )
   const { keys, properties, queueId, tags } = messages[1]!
   deepEqual([keys, tags, properties.get('mine'), queueId], [['k'], 'red', 'kept', 1])
-  await world.boot(...world.primaries)
+  await world.addStandbyOf()
   deepEqual(await run(world, 'resend'), { rows: [], problems: '' })
   equal(await world.findings(world.first), '')
   await world.pass(30_000)

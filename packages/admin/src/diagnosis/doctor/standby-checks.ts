@@ -1,23 +1,19 @@
 // Checks the link between two sites, from either end.
-import { OPEN_TAILS_KEY, type SiteStatus } from '@apogee/protocol'
-import { problemOf } from '../../admin-error.ts'
+import { shellWord } from '@apogee/base'
+import { NotReady, type SiteStatus } from '@apogee/protocol'
 import { inParallel } from '../../operations/answers.ts'
-import { ClusterOperations } from '../../operations/cluster-operations.ts'
 import { firstNames } from '../../operations/first-names.ts'
-import { runtimeNumber } from '../../operations/runtime-values.ts'
-import { SavedLog } from '../../operations/standby/saved-log.ts'
-import { kindOf } from '../../operations/standby/saved-records.ts'
-import { lagText, siteOf } from '../../operations/standby/site-status.ts'
+import { countSaved, mayHaveSaved } from '../../operations/standby/saved-count.ts'
+import { lagText, siteOf, standbyOfAdvice } from '../../operations/standby/site-status.ts'
 import type { SiteBroker } from '../../operations/standby/sites.ts'
 import type { BrokerStatus } from '../../operations/where.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { brokerTarget, type Check, info, ok, problem, skipped, warning } from './check.ts'
 
 const ID = 'standby'
-/** The threshold of the alert ApogeeStandbyBehind. */
+/** For a standby that does not judge its readiness: the threshold of the alert ApogeeStandbyBehind. */
 const LAG_WARNING_MS = 60_000
 const RESEED_SHOWN_MS = 86_400_000
-const SAVED_RECORDS_MAX = 2000
 
 export async function examineStandby(
   transport: AdminTransport,
@@ -25,16 +21,14 @@ export async function examineStandby(
   nowMs: number,
 ): Promise<Check[]> {
   const brokers = statuses.map((one) => ({ ...one, site: siteOf(one.runtime) }))
-  const sets = Map.groupBy(
-    brokers.filter(({ runtime, site }) => site !== null || runtimeNumber(runtime, OPEN_TAILS_KEY)),
-    ({ brokerName }) => brokerName,
-  )
+  const sets = Map.groupBy(brokers.filter(mayHaveSaved), ({ brokerName }) => brokerName)
   const saved = await inParallel([...sets], ([name, set]) => checkSaved(transport, name, set))
   const own = brokers.flatMap((one) =>
     one.site === null
       ? []
       : [
           ...checkLink(brokerTarget(one), one.site),
+          ...checkStandbyOf(brokerTarget(one), one.site, transport.namesrvAddrs),
           ...checkReseed(brokerTarget(one), one.site, nowMs),
         ],
   )
@@ -42,11 +36,14 @@ export async function examineStandby(
 }
 
 function checkLink(target: string, site: SiteStatus): Check[] {
-  const { lag, role } = site
+  const { lag, notReady, role } = site
+  if (site.problem?.code === 'STANDBY_TWO_PRIMARIES')
+    return [
+      problem(ID, target, `is one of two primaries [${site.problem.code}]`, site.problem.message),
+    ]
   if (site.otherSites.length === 0 || (role === 'primary' && !site.isMaster)) return []
   if (site.isSwitching) {
-    const hint =
-      'if this persists, repeat `apogee standby switch` with the NameServers of the site that is to be the primary'
+    const hint = `if this persists, ${switchAdvice(site)}`
     return [problem(ID, target, 'accepts no writes, because a site switch is in progress', hint)]
   }
   const subject = role === 'standby' ? 'is a standby' : 'has a standby'
@@ -61,6 +58,16 @@ function checkLink(target: string, site: SiteStatus): Check[] {
   const text = `${subject}, ${lagText(lag)}`
   if (site.problem !== null)
     return [problem(ID, target, `${text} [${site.problem.code}]`, site.problem.message)]
+  if (notReady?.length === 0) return [ok(ID, target, `${subject} that is ready, ${lagText(lag)}`)]
+  if (notReady !== undefined)
+    return notReady.map(({ code, message }) =>
+      (code === NotReady.BEHIND ? warning : problem)(
+        ID,
+        target,
+        `${subject} that is not ready, ${lagText(lag)} [${code}]`,
+        message,
+      ),
+    )
   if (lag !== null && lag.ms <= LAG_WARNING_MS) return [ok(ID, target, text)]
   return [
     warning(
@@ -70,6 +77,26 @@ function checkLink(target: string, site: SiteStatus): Check[] {
       "a disaster would lose these messages: check the bandwidth between the sites, and the standby's disk",
     ),
   ]
+}
+
+function switchAdvice({ otherSites: [other = ''] }: SiteStatus): string {
+  return `run \`apogee standby switch\` to make this site the primary, or \`apogee standby switch -n ${shellWord(other)}\` for the other one`
+}
+
+function checkStandbyOf(target: string, site: SiteStatus, nameservers: readonly string[]): Check[] {
+  if (site.lacksStandbyOf)
+    return [
+      warning(
+        ID,
+        target,
+        'is a standby without the setting standbyOf',
+        standbyOfAdvice(site.otherSites[0] ?? ''),
+      ),
+    ]
+  const lacking = site.standbys.filter((one) => one.lacksStandbyOf).map(({ address }) => address)
+  if (lacking.length === 0) return []
+  const text = `has standbys without the setting standbyOf: ${firstNames(lacking, ', ')}`
+  return [warning(ID, target, text, standbyOfAdvice(nameservers.join(';')))]
 }
 
 function checkReseed(target: string, { reseededAtMs }: SiteStatus, nowMs: number): Check[] {
@@ -111,7 +138,7 @@ function checkNames(brokers: readonly SiteBroker[]): Check[] {
           ID,
           cluster,
           text,
-          'run `apogee standby switch` with the NameServers of the site that is to be the primary',
+          switchAdvice(all.find(({ site }) => site?.role === 'standby')!.site!),
         ),
       )
     }
@@ -133,42 +160,15 @@ async function checkSaved(
   name: string,
   brokers: readonly SiteBroker[],
 ): Promise<Check[]> {
-  const standbys = brokers.flatMap(({ site }) =>
-    (site?.standbys ?? []).filter(({ isConnected }) => isConnected),
-  )
-  const brief = transport.sparing(transport.timeoutMs)
-  // The other site need not be reachable from here.
-  brief.scope = null
-  const remote = await new ClusterOperations(brief).withRuntimes(
-    standbys.map(({ address }) => ({ ...brokers[0]!, address })),
-  )
-  const all = [...brokers, ...remote.results].filter(({ runtime }) => runtime !== null)
-  // Only a Super user may read the files, and routine refusals would raise an alert.
-  const isNeeded = all.some(({ runtime }) => runtimeNumber(runtime, OPEN_TAILS_KEY))
-  const log = await SavedLog.open(brief, name, isNeeded ? all.map(({ address }) => address) : [])
-  const problems = [...log.problems, ...remote.problems]
-  try {
-    if (await hasMessages(log)) {
-      const hint =
-        'list them with `apogee standby unreplicated`, then run `apogee standby resend`, with --dismiss if they are not needed'
-      return [warning(ID, name, 'has saved records that the current primary lacks', hint)]
-    }
-  } catch (error) {
-    problems.push(problemOf(name, error))
+  const { isPartial, messages, problems } = await countSaved(transport, name, brokers)
+  if (messages > 0 || isPartial) {
+    const hint =
+      'list them with `apogee standby unreplicated`, then run `apogee standby resend`, with --dismiss if they are not needed'
+    return [warning(ID, name, 'has saved records that the current primary lacks', hint)]
   }
   return problems
     .slice(0, 1)
     .map(({ message }) =>
       skipped(ID, name, `could not be checked for unreplicated messages: ${message}`),
     )
-}
-
-/** A log that is damaged, or too long to search here, may have some. */
-async function hasMessages(log: SavedLog): Promise<boolean> {
-  let count = 0
-  for await (const record of log.records()) {
-    const kind = kindOf(record)
-    if ((kind !== 'system' && kind !== 'copy') || ++count > SAVED_RECORDS_MAX) return true
-  }
-  return log.damage.size > 0
 }

@@ -23,11 +23,17 @@ export function isStandby({ brokerId }: { readonly brokerId: number }): boolean 
   return brokerId >= STANDBY_ID_BASE
 }
 
-/** For example `0.2 s and 31 messages behind`. */
+/** For example `0.2 s and 31 messages behind`, or `up to 14.0 s behind` without contact. */
 export function lagText(lag: StandbyLag | null): string {
   if (lag === null) return 'behind by an unknown amount'
-  const count = `${lag.isEstimate ? 'about ' : ''}${lag.messages ?? 'an unknown number of'}`
-  return `${(lag.ms / 1000).toFixed(1)} s and ${count} message${lag.messages === 1 ? '' : 's'} behind`
+  const time = `${(lag.ms / 1000).toFixed(1)} s`
+  if (lag.messages === null) return `up to ${time} behind`
+  return `${time} and ${lag.isEstimate ? 'about ' : ''}${lag.messages} message${lag.messages === 1 ? '' : 's'} behind`
+}
+
+/** Returns what the operator must do for the brokers of a standby site whose role is only in their stores. */
+export function standbyOfAdvice(primaryNameServers: string): string {
+  return `add standbyOf=${primaryNameServers} to the settings of each broker at the standby site, and restart it. Otherwise, a broker that loses its volume starts as a second primary`
 }
 
 /** Throws ADMIN_REFUSED if these brokers are all standbys, so that an operation does not report their master as down. */

@@ -1,10 +1,13 @@
 import { ApogeeRequestCode, type SiteStatus } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
-import { type Answers, askServers, problemsOf, tryEach } from '../answers.ts'
+import { type Answers, askServers, inParallel } from '../answers.ts'
 import { brokerIdentity } from '../broker-identity.ts'
 import { missingMembers } from '../missing-members.ts'
+import { wait } from '../wait.ts'
 import type { BrokerTarget } from '../where.ts'
+import { RETRY_MS, SWITCH_TIMEOUT_MS, type SwitchOptions } from './planned-switch.ts'
+import { countSaved, mayHaveSaved, type SavedCount } from './saved-count.ts'
 import { readSite, type SiteSelection } from './sites.ts'
 import {
   planSwitch,
@@ -13,7 +16,7 @@ import {
   type SwitchPlanOptions,
   type SwitchStep,
 } from './switch-plan.ts'
-import { runStep, type SwitchOptions } from './switch-run.ts'
+import { runSwitch } from './switch-run.ts'
 import {
   type UnreplicatedOptions,
   type UnreplicatedPage,
@@ -24,6 +27,13 @@ export interface BrokerSite extends BrokerTarget {
   readonly name: string
   /** Null if the broker knows no other site. */
   readonly site: SiteStatus | null
+  /** The messages of its broker name that await `resend`. Null if it knows no other site and has saved none. */
+  readonly saved: SavedCount | null
+}
+
+export interface SwitchResult extends Answers<SwitchStep>, Pick<SwitchPlan, 'warnings'> {
+  /** The NameServers of this site, as the other site reaches them. */
+  readonly standbyOf: string
 }
 
 /** Operates a cluster with a standby site. "This site" is the one whose NameServers the client uses. */
@@ -39,40 +49,79 @@ export class StandbyOperations {
     const { brokers, names, problems } = await readSite(this.transport, selection)
     if (names.length === 0)
       throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, 'no selected broker is registered')
+    const sets = Map.groupBy(brokers.filter(mayHaveSaved), ({ brokerName }) => brokerName)
+    const counts = new Map(
+      await inParallel(
+        [...sets],
+        async ([name, set]) => [name, await countSaved(this.transport, name, set)] as const,
+      ),
+    )
     const results = brokers.flatMap((broker) => {
       const { runtime, ...rest } = broker
-      return runtime === null ? [] : { ...rest, name: brokerIdentity(broker, brokers).name }
+      const saved = counts.get(broker.brokerName) ?? null
+      return runtime === null ? [] : { ...rest, name: brokerIdentity(broker, brokers).name, saved }
     })
     const masters = brokers.filter(({ brokerId }) => brokerId === 0)
     return { results, problems: [...problems, ...(await missingMembers(this.transport, masters))] }
   }
 
   /** Returns what `switch` would do, and what would prevent it. */
-  plan(options: SwitchPlanOptions = {}): Promise<SwitchPlan> {
-    return planSwitch(this.transport, options)
+  async plan(options: SwitchPlanOptions = {}): Promise<SwitchPlan> {
+    return (await planSwitch(this.transport, options)).plan
   }
 
   /**
-   * Makes this site the primary, and waits for a master of each broker name. Rejects with ADMIN_REFUSED before any change
-   * if the plan has obstacles. Names that fail later are in `problems`; call this again to finish them.
+   * Makes this site the primary, and waits until each broker name accepts sends here. Rejects with ADMIN_REFUSED before any
+   * change if the plan has obstacles. Names that fail later are in `problems`. Without `acceptsLoss`, the others are then
+   * switched back.
    */
-  async switch(
-    options: SwitchOptions = {},
-  ): Promise<Answers<SwitchStep> & Pick<SwitchPlan, 'warnings'>> {
-    const plan = await planSwitch(this.transport, options)
+  async switch(options: SwitchOptions = {}): Promise<SwitchResult> {
+    const { names, plan } = await planSwitch(this.transport, options)
     requireUnblocked(plan)
-    const { steps, warnings } = plan
+    const { namesrvAddrs } = this.transport
     // The caller's request timeout must not cut a switch short.
-    const transport = this.transport.forNameServers(this.transport.namesrvAddrs)
-    const run = (step: SwitchStep): Promise<SwitchStep> => runStep(transport, step, options)
-    // All names switch at once, however many there are, so that applications move only once.
-    const answers = await Promise.all(
-      steps.map((step) => tryEach([step], () => step.brokerName, run)),
+    const transport = this.transport.forNameServers(namesrvAddrs)
+    const possible = names.filter(({ obstacles }) => obstacles.length === 0)
+    const { problems, results } = await runSwitch(transport, possible, options)
+    const skipped = plan.skipped.map(({ brokerName: target, reason: message }) => ({
+      target,
+      code: AdminErrorCode.REFUSED,
+      message,
+      retriable: false,
+    }))
+    const known = names.flatMap(({ there }) =>
+      there.flatMap(({ site }) => site?.otherSites[0] ?? []),
     )
     return {
-      results: answers.flatMap(({ results }) => results),
-      problems: problemsOf(...answers),
-      warnings,
+      results,
+      problems: [...skipped, ...problems],
+      warnings: plan.warnings,
+      standbyOf: known[0] ?? namesrvAddrs.join(';'),
+    }
+  }
+
+  /**
+   * Makes this site the primary again after the other one was promoted by mistake, whether or not it has been fenced. Call
+   * `resend` afterwards, for the messages that either site has set aside.
+   */
+  async undo(options: Omit<SwitchOptions, 'acceptsLoss'> = {}): Promise<SwitchResult> {
+    const { clock } = this.transport
+    const endMs = clock.monotonicMs() + SWITCH_TIMEOUT_MS
+    const isLate = (): boolean => clock.monotonicMs() >= endMs
+    // The link can return at any moment, and the brokers then restart.
+    for (;;) {
+      const result = await this.switch({
+        ...options,
+        acceptsLoss: true,
+        ignoresSettings: true,
+        waitMs: 0,
+      }).catch((error: unknown) => {
+        if (isLate() || !(error instanceof AdminError) || error.code !== AdminErrorCode.REFUSED)
+          throw error
+        return null
+      })
+      if (result !== null && (result.problems.length === 0 || isLate())) return result
+      await wait(clock, RETRY_MS, options.signal)
     }
   }
 

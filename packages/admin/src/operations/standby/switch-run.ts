@@ -1,75 +1,102 @@
-import { ApogeeRequestCode, SwitchSiteRequestHeader } from '@apogee/protocol'
-import { AdminError, AdminErrorCode, problemOf } from '../../admin-error.ts'
+// Performs the plan of a switch, and reverses a planned one that has failed.
+import { shellWord } from '@apogee/base'
+import { SwitchStage } from '@apogee/protocol'
+import { AdminError, AdminErrorCode, type Problem, problemOf } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
+import { type Answers, problemsOf, tryEach } from '../answers.ts'
+import { ClusterOperations } from '../cluster-operations.ts'
+import { runtimeNumber } from '../runtime-values.ts'
 import { wait } from '../wait.ts'
-import { isActiveMaster, readSite } from './sites.ts'
-import type { SwitchPlanOptions, SwitchStep } from './switch-plan.ts'
+import {
+  isLasting,
+  isUnreachable,
+  RETRY_MS,
+  requestSwitch,
+  SWITCH_TIMEOUT_MS,
+  type SwitchOptions,
+  switchTogether,
+  WAIT_MS,
+} from './planned-switch.ts'
+import { siteOf } from './site-status.ts'
+import { isActiveMaster, readSite, type SiteBroker } from './sites.ts'
+import { type NamePlan, planSwitch, requireUnblocked, type SwitchStep } from './switch-plan.ts'
 
-export interface SwitchOptions extends SwitchPlanOptions {
-  /** How long to retry while a standby catches up, and then to wait for its master. Default 120,000. */
-  readonly waitMs?: number
-  readonly signal?: AbortSignal
+const POLL_MS = 100
+const USUAL_START_MS = 5000
+
+/** Resolves to what was done, once each of those names has a master here that accepts sends. */
+export async function runSwitch(
+  transport: AdminTransport,
+  names: readonly NamePlan[],
+  options: SwitchOptions,
+): Promise<Answers<SwitchStep>> {
+  // All names switch at once, however many there are, so that applications move only once.
+  const each = async (
+    some: readonly NamePlan[],
+    run: (name: NamePlan) => Promise<SwitchStep>,
+  ): Promise<Answers<SwitchStep>> => {
+    const all = await Promise.all(some.map((one) => tryEach([one], () => one.step.brokerName, run)))
+    return { results: all.flatMap(({ results }) => results), problems: problemsOf(...all) }
+  }
+  if (options.acceptsLoss)
+    return await each(names, async (name) =>
+      untilWritable(
+        transport,
+        { ...name, step: await takeOver(transport, name, options) },
+        options,
+      ),
+    )
+  const planned = names.filter(({ step }) => step.action === 'switch')
+  const refused = await switchTogether(transport, planned, options)
+  const promoted = names.filter(({ step }) => !isAbout(refused, step))
+  const { problems, results } = await each(promoted, (name) =>
+    untilWritable(transport, name, options),
+  )
+  const failures = [...refused, ...problems]
+  if (planned.every(({ step }) => !isAbout(failures, step))) return { results, problems }
+  const reversals = planned.filter((one) => promoted.includes(one))
+  const outcomes = await Promise.all(reversals.map((one) => switchBack(transport, one, options)))
+  return {
+    results: results.filter(({ action }) => action !== 'switch'),
+    problems: [...failures, ...outcomes],
+  }
 }
 
-/** A standby gives up a planned switch after 20 s. */
-const SWITCH_TIMEOUT_MS = 30_000
-const WAIT_MS = 120_000
-const RETRY_MS = 1000
-const POLL_MS = 100
-const LASTING = /\[STANDBY_(?:NOT_PROMOTABLE|SWITCH_PENDING)\]/
+function isAbout(problems: readonly Problem[], { brokerName }: SwitchStep): boolean {
+  return problems.some(({ target }) => target === brokerName)
+}
 
-/** Performs one step, and resolves to what was done once the broker name has a master here. */
-export async function runStep(
+/** Makes one name primary, with a loss if its other site is unreachable. */
+async function takeOver(
   transport: AdminTransport,
-  step: SwitchStep,
+  name: NamePlan,
   options: SwitchOptions,
 ): Promise<SwitchStep> {
-  const performed = step.action === 'none' ? step : await requestSwitch(transport, step, options)
   const { clock } = transport
-  const { brokerName } = step
-  const endMs = clock.monotonicMs() + Math.max(options.waitMs ?? WAIT_MS, SWITCH_TIMEOUT_MS)
-  while (clock.monotonicMs() < endMs) {
-    const master = (await readSite(transport, { brokerName })).brokers.find(isActiveMaster)
-    if (master !== undefined) return { ...performed, address: master.address }
-    await wait(clock, POLL_MS, options.signal)
+  const endMs = clock.monotonicMs() + (options.waitMs ?? WAIT_MS)
+  let { step } = name
+  if (step.action === 'none') {
+    const switchedAtMs = Math.max(0, ...name.there.map(({ site }) => site?.switchedAtMs ?? 0))
+    const values = { acceptLoss: true, stage: SwitchStage.KEEP, switchedAtMs }
+    if (step.overrules) await requestSwitch(transport, step.address!, values)
+    return step
   }
-  const message = `${brokerName} is the primary here, but has no master yet: run \`apogee doctor\``
-  throw new AdminError(AdminErrorCode.BUSY, message, { retriable: true })
-}
-
-/** Every attempt goes to the same broker, because one whose response was lost may have been promoted. */
-async function requestSwitch(
-  transport: AdminTransport,
-  planned: SwitchStep,
-  { acceptsLoss, signal, waitMs = WAIT_MS }: SwitchOptions,
-): Promise<SwitchStep> {
-  const { clock } = transport
-  const endMs = clock.monotonicMs() + waitMs
-  const request = {
-    code: ApogeeRequestCode.SWITCH_SITE,
-    header: SwitchSiteRequestHeader,
-    timeoutMs: SWITCH_TIMEOUT_MS,
+  if (step.action === 'switch') {
+    const [problem] = await switchTogether(transport, [name], options)
+    if (problem === undefined) return step
+    const { message, retriable } = problem
+    if (!options.acceptsLoss || !isUnreachable(problem))
+      throw new AdminError(AdminErrorCode.REFUSED, message, { retriable })
+    step = await asPromotion(transport, step)
   }
-  let step = planned
+  // Every request goes to the same broker, because one whose response was lost may have been promoted.
   for (;;) {
     try {
-      await transport.call(step.address!, {
-        ...request,
-        values: { acceptLoss: step.action !== 'switch' },
-      })
+      await requestSwitch(transport, step.address!, { acceptLoss: true })
       return step
     } catch (error) {
-      const { message, retriable } = problemOf(step.brokerName, error)
-      if (
-        acceptsLoss &&
-        step.action === 'switch' &&
-        message.includes('[STANDBY_PRIMARY_UNREACHABLE]')
-      ) {
-        step = await asPromotion(transport, step)
-        continue
-      }
-      if (clock.monotonicMs() >= endMs || !retriable || LASTING.test(message)) throw error
-      await wait(clock, RETRY_MS, signal)
+      if (clock.monotonicMs() >= endMs || isLasting(problemOf(step.brokerName, error))) throw error
+      await wait(clock, RETRY_MS, options.signal)
     }
   }
 }
@@ -83,4 +110,98 @@ async function asPromotion(transport: AdminTransport, step: SwitchStep): Promise
     action: 'promote',
     ...(site && { lastMessageAtMs: site.lastMessageMs, lag: site.lag }),
   }
+}
+
+/** A large store can take long to open. Once the promoted broker runs, it gets less time. */
+async function untilWritable(
+  transport: AdminTransport,
+  { broker, step }: NamePlan,
+  { ignoresSettings, signal, waitMs = WAIT_MS }: SwitchOptions,
+): Promise<SwitchStep> {
+  const { clock } = transport
+  const { brokerName } = step
+  let endMs = clock.monotonicMs() + Math.max(waitMs, SWITCH_TIMEOUT_MS)
+  let askMs = clock.monotonicMs() + USUAL_START_MS
+  let cause = 'has no master yet'
+  while (clock.monotonicMs() < endMs) {
+    const { brokers } = await readSite(transport, { brokerName })
+    const master = brokers.find(isActiveMaster)
+    const rejection = master && step.action !== 'none' ? rejectionOf(master, ignoresSettings) : null
+    if (master !== undefined && rejection === null) return { ...step, address: master.address }
+    if (rejection !== null) cause = `rejects sends, because ${rejection}`
+    if (broker !== undefined && clock.monotonicMs() >= askMs) {
+      const isRunning = (await readAgain(transport, broker)).site?.role === 'primary'
+      if (isRunning) endMs = Math.min(endMs, clock.monotonicMs() + SWITCH_TIMEOUT_MS)
+      askMs = isRunning ? Number.POSITIVE_INFINITY : clock.monotonicMs() + USUAL_START_MS
+    }
+    await wait(clock, POLL_MS, signal)
+  }
+  const message = `${brokerName} is the primary here, but ${cause}: run \`apogee doctor\``
+  throw new AdminError(AdminErrorCode.BUSY, message, { retriable: true })
+}
+
+function rejectionOf({ runtime }: SiteBroker, _ignoresSettings = false): string | null {
+  return runtime?.get('sendObstacle') || null
+}
+
+/** Returns a name to the site that the applications still use. Resolves to the outcome, as a problem of the switch. */
+async function switchBack(
+  transport: AdminTransport,
+  { broker, step: { brokerName } }: NamePlan,
+  { signal }: SwitchOptions,
+): Promise<Problem> {
+  const { clock } = transport
+  const nameservers = broker!.site!.otherSites[0]!
+  const back = transport.forNameServers(nameservers.split(/[;,\s]+/).filter(Boolean))
+  const endMs = clock.monotonicMs() + SWITCH_TIMEOUT_MS
+  const outcome = (message: string): Problem => ({
+    target: brokerName,
+    code: AdminErrorCode.REFUSED,
+    message: `${brokerName} ${message}`,
+    retriable: true,
+  })
+  for (;;) {
+    try {
+      const options = { brokerName, ignoresSettings: true, waitMs: 0, ...(signal && { signal }) }
+      const { names, plan } = await planSwitch(back, options)
+      const [name] = names
+      const isLossless =
+        name?.step.action === 'promote' &&
+        (await hasNothingBeyond(transport, broker!, name.broker!.site!.logEnd))
+      if (!isLossless) requireUnblocked(plan)
+      // It may not have heard of the promotion yet.
+      if (name!.step.action === 'none')
+        throw new AdminError(AdminErrorCode.BUSY, 'the other site has not become a standby')
+      const step = await takeOver(back, name!, options)
+      await untilWritable(back, { ...name!, step }, { ...options, waitMs: WAIT_MS })
+      return outcome(`was switched back, so the site at ${nameservers} is its primary as before`)
+    } catch (error) {
+      const { message } = problemOf(brokerName, error)
+      if (clock.monotonicMs() >= endMs)
+        return outcome(
+          `could not be switched back (${message}): repeat the command, or run \`apogee standby undo -n ${shellWord(nameservers)}\``,
+        )
+      await wait(clock, RETRY_MS, signal)
+    }
+  }
+}
+
+/** Whether the promoted broker shows that it has stored nothing beyond `logEnd`, and is not about to. */
+async function hasNothingBeyond(
+  transport: AdminTransport,
+  promoted: SiteBroker,
+  logEnd: number,
+): Promise<boolean> {
+  const { runtime, site } = await readAgain(transport, promoted)
+  const end = runtimeNumber(runtime, 'commitLogMaxOffset') ?? Number.POSITIVE_INFINITY
+  return site?.isMaster === false && end <= logEnd
+}
+
+/** A Raft member without a leader is not registered. */
+async function readAgain(transport: AdminTransport, broker: SiteBroker): Promise<SiteBroker> {
+  const brief = transport.sparing(transport.timeoutMs)
+  const [{ runtime } = { runtime: null }] = (
+    await new ClusterOperations(brief).withRuntimes([broker])
+  ).results
+  return { ...broker, runtime, site: siteOf(runtime) }
 }
