@@ -213,7 +213,9 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
         .filter(({ services }) => services?.siteFile.isStandby)
         .map(({ brokerName }) => brokerName)
       for (const server of servers.filter(({ brokerName }) => names.includes(brokerName)))
-        await scene.whileStopped(server, () => void (server.values.standbyOf = nameServers!))
+        await scene.whileStopped(server, () => {
+          server.values.standbyOf = nameServers!
+        })
     },
   ],
   [
@@ -246,6 +248,7 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
       if (hasOnlyStandbys(history)) await history.switchTo(site, true)
     },
   ],
+  [/^is a standby that is not ready[^:]*: it has deleted messages .* an empty store/, startEmpty],
   [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
 ]
 

@@ -30,6 +30,9 @@ export interface Totals {
 const DEEPER: readonly (readonly [starts: RegExp, depth: number, kinds?: string[]])[] = [
   [/^single (?:filled|aged)$/, 2],
   [/^(?:single|async|raft|witness)\+standby after a disaster$/, 3, ['sites']],
+  [/^(?:single|masters)\+standby filled$/, 2, ['sites', 'unready', 'staging', 'interrupt']],
+  [/^(?:sync|raft)\+standby switched$/, 2, ['sites', 'unready', 'stop', 'interrupt']],
+  [/^(?:single|raft)\+standby after a disaster$/, 2, ['undo', 'link']],
   [/^(?:single|single\+standby|async) filled$|^async alone$/, 3, ['mount', 'retention']],
   [/^async (?:alone|promoted)$|^single\+standby filled$/, 2, ['lose-log', 'replace', 'restore']],
   [/^async (?:degraded|promoted)$/, 2, ['damage', 'delete', 'wait']],

@@ -6,6 +6,7 @@ import { TOPICS } from './ledger.ts'
 import { Oracle } from './oracle.ts'
 import type { Scene } from './scene.ts'
 import type { Server } from './server.ts'
+import { checkSwitch } from './site-oracle.ts'
 
 const SAVE_MS = 1500
 const SWITCH_WAIT_MS = 10_000
@@ -72,6 +73,8 @@ export class History {
       [...scene.cuts],
       scene.primary,
       scene.apacheRuns,
+      [...scene.hindrances].map(([name, { cause }]) => [name, cause]),
+      scene.staging?.volume.logFiles,
     ])
     return createHash('sha256').update(text).digest('hex').slice(0, 16)
   }
@@ -109,17 +112,23 @@ export class History {
     this.consumer('restarted').positions.delete(`${brokerName} ${topic}`)
   }
 
-  async switchTo(site: SiteName, acceptsLoss: boolean): Promise<void> {
+  /** `isDisturbed`: the caller makes a server fail meanwhile. */
+  async switchTo(site: SiteName, acceptsLoss: boolean, isDisturbed = false): Promise<void> {
     const { scene } = this
-    const outcome = await scene
-      .admin(site)
-      .standby.switch({ acceptsLoss, waitMs: SWITCH_WAIT_MS })
-      .then(({ problems, results }) =>
-        [...results.map(({ action }) => action), ...problems.map(({ message }) => message)].join(),
+    const run = async (): Promise<boolean> => {
+      const { problems, results } = await scene
+        .admin(site)
+        .standby.switch({ acceptsLoss, waitMs: SWITCH_WAIT_MS })
+        .catch((error: Error) => ({ problems: [error], results: [] }))
+      const actions = results.map(({ action }) => action)
+      scene.trace.add(
+        'operator',
+        `switch: ${[...actions, ...problems.map(({ message }) => message)].join()}`,
       )
-      .catch((error: Error) => error.message)
-    scene.trace.add('operator', `switch: ${outcome}`)
-    if (outcome.includes('promote')) scene.ledger.note('failover')
+      if (actions.includes('promote')) scene.ledger.note('failover')
+      return problems.length === 0
+    }
+    await (acceptsLoss ? run() : checkSwitch(this, site, run, isDisturbed))
     if (scene.at(site).some(({ services }) => services?.siteFile.state.role === 'primary'))
       scene.primary = site
   }

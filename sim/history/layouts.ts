@@ -110,6 +110,9 @@ export function preparedStates(layout: Layout): Map<string, readonly string[]> {
   if (isPair(layout)) states.set('alone', [...filled, 'stop a1', 'restart a0'])
   if (isPair(layout)) states.set('promoted', [...filled, 'promote a1'])
   if (hasStandby(layout)) {
+    // Only the first site has several servers, which can lack a quorum as standbys.
+    if (isGroup(layout) || topologyOf(layout) === 'sync')
+      states.set('switched', [...filled, 'switch to b', 'send'])
     const lagging = [...filled, 'cut the link between the sites', 'send', 'consume']
     states.set('after a disaster', [
       ...lagging,

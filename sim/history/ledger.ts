@@ -27,6 +27,7 @@ export interface Sent {
  * - `replica commit`: a consumer has committed an offset at a broker that was not the master.
  * - `kill`: a server ended without saving its tables.
  * - `early retention`: the operator has shortened the retention of one broker.
+ * - `short standby`: that broker was a standby.
  */
 export type Circumstance =
   | 'fault'
@@ -41,6 +42,7 @@ export type Circumstance =
   | 'replica commit'
   | 'kill'
   | 'early retention'
+  | 'short standby'
 
 export class Ledger {
   readonly messages: Map<string, Sent> = new Map()

@@ -4,6 +4,7 @@ import { doctor, followAdvice, followOfflineAdvice } from './advice.ts'
 import { Client } from './applications.ts'
 import type { History } from './history.ts'
 import { TOPICS } from './ledger.ts'
+import { checkSites } from './site-oracle.ts'
 import { stepsOf } from './steps.ts'
 import { mount } from './store-steps.ts'
 
@@ -25,6 +26,7 @@ export async function perform(history: History, text: string): Promise<boolean> 
   scene.trace.add('STEP', text)
   await step.perform(history)
   await scene.calm()
+  await checkSites(history)
   await history.consumer('prompt').consume(false)
   oracle.checkConservation()
   // A later restart may clear the finding.
@@ -38,6 +40,8 @@ export async function finish(history: History): Promise<void> {
   await history.consumer('late').consume(false)
   scene.trace.add('STEP', 'the operator brings everything back')
   scene.heal()
+  for (const { end } of scene.hindrances.values()) await end()
+  scene.hindrances.clear()
   for (const server of scene.servers.filter(({ unmounted }) => unmounted !== null))
     await scene.whileStopped(server, () => history.byOperator(() => mount(server)))
   for (const server of scene.servers) if (server.refusal === null) server.resume()
@@ -58,6 +62,7 @@ export async function finish(history: History): Promise<void> {
   }
   await (scene.ledger.has('fault') ? scene.scrub() : scene.calm())
   await followAllAdvice(history, false)
+  await checkSites(history)
   const served = await readAll(history)
   oracle.checkServed(served)
   for (const consumer of consumers) {

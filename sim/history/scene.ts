@@ -38,6 +38,11 @@ export class Scene extends ServerWorld {
   apacheRuns = 0
   /** The names of the links that are cut. */
   readonly cuts: Set<string> = new Set()
+  /** What keeps a server from accepting sends, by its name. */
+  readonly hindrances: Map<string, { cause: 'disk' | 'permission'; end: () => Promise<void> }> =
+    new Map()
+  /** Another cluster with the same names. */
+  staging: Server | null = null
   private readonly admins = new Map<SiteName, Admin>()
 
   constructor(layout: Layout, seed: number) {

@@ -2,15 +2,8 @@
 import { followAdvice, followOfflineAdvice } from './advice.ts'
 import { runApache } from './apache.ts'
 import type { History } from './history.ts'
-import {
-  hasStandby,
-  isGroup,
-  isPair,
-  type Layout,
-  machinesOf,
-  nameServerOf,
-  topologyOf,
-} from './layouts.ts'
+import { hasStandby, isGroup, isPair, type Layout, machinesOf, topologyOf } from './layouts.ts'
+import { siteSteps } from './site-steps.ts'
 import type { Step } from './step.ts'
 import { storeSteps } from './store-steps.ts'
 import { ROOT } from './volume.ts'
@@ -31,7 +24,7 @@ function listSteps(layout: Layout): Step[] {
     ...CLUSTER_STEPS,
     ...names.flatMap((name) => processSteps(name, names.length > 1)),
     ...(isPair(layout) ? ['a0', 'a1'].map(promotion) : []),
-    ...(hasStandby(layout) ? SITE_STEPS : []),
+    ...(hasStandby(layout) ? siteSteps(layout) : []),
     ...(hasStandby(layout) || isGroup(layout) ? [] : APACHE_STEPS),
     ...storeSteps(layout),
   ]
@@ -231,49 +224,6 @@ function promotion(name: string): Step {
     },
   }
 }
-
-const SITE_STEPS: readonly Step[] = [
-  {
-    text: 'cut the link between the sites',
-    kind: 'link',
-    isPossible: ({ scene }) => !scene.cuts.has('sites'),
-    perform({ scene }) {
-      const [a, b] = scene.sites.map((site) => [
-        nameServerOf(site),
-        ...scene.at(site).map(({ address }) => address),
-      ])
-      scene.cuts.add('sites')
-      scene.world.network.partition(a!, b!)
-    },
-  },
-  ...(['a', 'b'] as const).flatMap((site): Step[] => [
-    {
-      text: `kill site ${site}`,
-      kind: 'sites',
-      isPossible: ({ scene }) => scene.at(site).some(({ isDown }) => !isDown),
-      perform({ scene }) {
-        scene.ledger.note('kill')
-        for (const server of scene.at(site)) server.kill()
-      },
-    },
-    {
-      text: `start site ${site}`,
-      kind: 'start',
-      isPossible: ({ scene }) => scene.at(site).some(({ isDown }) => isDown),
-      perform({ scene }) {
-        for (const server of scene.at(site)) server.resume()
-      },
-    },
-    ...[false, true].map(
-      (acceptsLoss): Step => ({
-        text: `switch to ${site}${acceptsLoss ? ' with loss' : ''}`,
-        kind: 'sites',
-        isPossible: ({ scene }) => scene.primary !== site,
-        perform: (history) => history.switchTo(site, acceptsLoss),
-      }),
-    ),
-  ]),
-]
 
 const APACHE_STEPS: readonly Step[] = [null, 'orders'].map((topic) => ({
   text: topic === null ? 'run on Apache' : 'delete the topic on Apache',

@@ -1,0 +1,113 @@
+// The rules of a cluster with two sites. Like the others, they know nothing of the mechanisms.
+import type { History } from './history.ts'
+import { isGroup, type SiteName, topologyOf } from './layouts.ts'
+import { TOPICS } from './ledger.ts'
+import type { Server } from './server.ts'
+
+/** The name of the message of another cluster. */
+export const FOREIGN_MESSAGE = 'm0'
+/** A standby needs this long to notice a silent link, and to ask its primary again. */
+const NOTICE_MS = 6000
+
+export function saysReady({ services }: Server): boolean {
+  return services?.siteFile.isStandby === true && services.site.status()?.notReady?.length === 0
+}
+
+/** A standby that says "ready" is ready, and neither cluster affects the other. */
+export async function checkSites(history: History): Promise<void> {
+  const { oracle, scene } = history
+  // A standby needs only the unconsumed messages.
+  for (const name of scene.ledger.has('short standby')
+    ? history.consumer('restarted').received
+    : [])
+    scene.ledger.messages.get(name)!.isExpired = true
+  const lies = (): string[] =>
+    scene.brokers.filter(saysReady).flatMap((one) => {
+      const flaw = flawOf(history, one)
+      return flaw === null ? [] : `${one.name} ${flaw}`
+    })
+  if (lies().length > 0) await scene.sleep(NOTICE_MS)
+  const [lie] = lies()
+  if (lie !== undefined) oracle.violate({ rule: 'truth', text: 'a standby is shown as ready' }, lie)
+  if (scene.staging === null) return
+  const mixed = scene.brokers.find((one) => oracle.inLog(one).has(FOREIGN_MESSAGE))
+  if (mixed !== undefined)
+    oracle.violate({ rule: 'truth', text: 'another cluster was copied' }, mixed.name)
+  if (!scene.staging.isMaster)
+    oracle.violate({ rule: 'one-writer', text: 'another cluster was fenced' }, 'staging')
+}
+
+function flawOf({ oracle, scene }: History, standby: Server): string | null {
+  const master = scene.masterOf(standby.brokerName, otherThan(standby.site))
+  if (master === undefined) {
+    const isPaused = ({ services }: Server): boolean => services?.site.source.isMaster === true
+    return scene.at(otherThan(standby.site)).some(isPaused) ? null : 'has no primary'
+  }
+  const [own, masters] = [oracle.inLog(standby), oracle.inLog(master)]
+  const lacking = scene.ledger.protectedMessages.find(
+    ({ name }) => masters.has(name) && !own.has(name),
+  )
+  // Damage is found only when it is read.
+  if (lacking !== undefined && !scene.ledger.has('fault')) return `lacks ${lacking.name}`
+  const tablesOf = ({ services }: Server): string =>
+    TOPICS.map((topic) => [
+      services!.topics.select(topic) !== undefined,
+      services!.offsets.queryOffset(`restarted-${topic}`, topic, 0),
+    ]).join()
+  if (tablesOf(standby) !== tablesOf(master) && !scene.ledger.has('fault', 'rollback'))
+    return `has the tables ${tablesOf(standby)} instead of ${tablesOf(master)}`
+  const usable = scene.brokers.filter(
+    (one) =>
+      one.site === standby.site &&
+      one.brokerName === standby.brokerName &&
+      !one.isDown &&
+      scene.hindrances.get(one.name)?.cause !== 'disk',
+  )
+  const needsTwo =
+    standby.site === 'a' && (isGroup(scene.layout) || topologyOf(scene.layout) === 'sync')
+  if (usable.length < (needsTwo ? 2 : 1)) return 'has too few brokers at its site'
+  const isSlave = standby.values.brokerRole === 'SLAVE'
+  return scene.hindrances.has(standby.name) && !isSlave ? 'would reject sends' : null
+}
+
+/** Runs a planned switch. It leaves exactly one writable site, or changes nothing. `run` resolves to whether it succeeded. */
+export async function checkSwitch(
+  history: History,
+  site: SiteName,
+  run: () => Promise<boolean>,
+  isDisturbed: boolean,
+): Promise<void> {
+  const { oracle, producer, scene } = history
+  const masters = (): string[] =>
+    scene.brokerNames.flatMap((name) =>
+      scene.sites.filter((one) => scene.masterOf(name, one)).map((one) => `${name} at ${one}`),
+    )
+  const before = masters()
+  const wasReady = scene.brokerNames.every((name) =>
+    scene.at(site).some((one) => one.brokerName === name && saysReady(one)),
+  )
+  const isCertain = wasReady && !isDisturbed && scene.cuts.size === 0
+  if (await run()) {
+    for (const name of scene.brokerNames) {
+      const [master, rival] = [site, otherThan(site)].map((one) => scene.masterOf(name, one))
+      // A name that was at this site already was not switched.
+      if (before.includes(`${name} at ${site}`)) continue
+      if (rival !== undefined || master === undefined || !(await producer.send(master, 1)))
+        oracle.violate(
+          { rule: 'one-writer', text: 'a switch has succeeded with' },
+          `${masters().join()}`,
+        )
+    }
+    return
+  }
+  if (isCertain) oracle.violate({ rule: 'truth', text: 'a ready site was not switched to' }, site)
+  if (!(await scene.comes(() => before.every((one) => masters().includes(one)), NOTICE_MS)))
+    oracle.violate(
+      { rule: 'one-writer', text: 'a switch has failed with' },
+      masters().join() || 'no master',
+    )
+}
+
+function otherThan(site: SiteName): SiteName {
+  return site === 'a' ? 'b' : 'a'
+}
