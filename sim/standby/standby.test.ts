@@ -1,88 +1,12 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
-import { test } from 'node:test'
-import type { BrokerServices } from '@apogee/broker'
-import {
-  addUser,
-  pullRequest,
-  SECURED,
-  type ServerOptions,
-  sendRequest,
-  topicRequest,
-} from '@apogee/broker/testing'
+import { addUser, pullRequest, SECURED, sendRequest, topicRequest } from '@apogee/broker/testing'
 import { ApogeeRequestCode, RequestCode, ResponseCode } from '@apogee/protocol'
-import type { Response } from '@apogee/remoting'
-import type { BrokerProcess } from '../broker-process.ts'
-import { breachOf } from '../outcome.ts'
 import { savedText } from './run.ts'
-import { type SiteShape, Sites, statusOf } from './sites.ts'
+import { countAt, scenario, servicesOf } from './scene.ts'
+import { statusOf } from './sites.ts'
 
 const SMALL_FILES = { values: { mappedFileSizeCommitLog: 65_536, maxMessageSize: 20_000 } }
 const UNLISTED = { haAllowedPeers: '127.0.0.0/8,::1' }
-
-const servicesOf = ({ broker }: BrokerProcess): BrokerServices => broker!.services!
-const countAt = (one: BrokerProcess): number =>
-  one.isUp ? servicesOf(one).store.maxOffset('orders', 0) : -1
-
-class Scene extends Sites {
-  get standby(): BrokerProcess {
-    return this.b.processes[0]!
-  }
-
-  async ready(): Promise<BrokerProcess> {
-    await this.start()
-    await this.waitUntil('the standby follows', () => this.a.master && this.b.isFollowing)
-    await this.ask(this.a.master!.node.address, topicRequest('orders', 1))
-    await this.send(this.a.master!, 'first')
-    await this.sleep(2000)
-    return this.a.master!
-  }
-
-  async send({ node }: BrokerProcess, body = 'x'): Promise<number | undefined> {
-    return (await this.ask(node.address, sendRequest({}, body)))?.code
-  }
-
-  async call(
-    address: string,
-    code: number,
-    fields: Record<string, string> = {},
-    body = '',
-  ): Promise<Response> {
-    return (await this.ask(
-      address,
-      { code, fields: new Map(Object.entries(fields)), body: Buffer.from(body) },
-      20_000,
-    ))!
-  }
-
-  cut(): void {
-    this.world.network.partition(this.a.hosts, this.b.hosts)
-  }
-
-  problem(one: BrokerProcess, code: string): Promise<void> {
-    return this.waitUntil(code, () => statusOf(one)?.problem?.code === code)
-  }
-
-  /** Starts a planned switch, and kills the standby once the primary has stopped its writes. */
-  async interruptSwitch(): Promise<void> {
-    const master = this.a.master!
-    void this.promote(this.standby, false)
-    await this.problem(master, 'STANDBY_SWITCH_PENDING')
-    this.standby.hold('kill')
-    await this.sleep(500)
-  }
-}
-
-function scenario(
-  title: string,
-  shape: SiteShape,
-  play: (scene: Scene) => Promise<void>,
-  options?: ServerOptions,
-): void {
-  test(`${title} (${shape})`, async () => {
-    const scene = new Scene(1, [shape, 'master'], options)
-    equal(await breachOf(scene, play(scene)), null)
-  })
-}
 
 scenario(
   'a standby is in no route of the primary, acknowledges nothing, and serves no client',

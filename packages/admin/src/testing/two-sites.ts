@@ -57,6 +57,17 @@ export class TwoSites extends AdminWorld {
     await this.pass(8000)
   }
 
+  /** Makes the commands in `work` use the first site. */
+  async atFirst<T>(work: () => Promise<T>): Promise<T> {
+    const { admin } = this
+    Object.assign(this, { admin: this.first })
+    try {
+      return await work()
+    } finally {
+      Object.assign(this, { admin })
+    }
+  }
+
   /** Follows the advice of a switch away from the first site. */
   async addStandbyOf(): Promise<void> {
     for (const { values } of this.primaries) values.standbyOf = NAMESRV

@@ -53,3 +53,11 @@ test('a port or store in use comes with the command that starts beside it', () =
   equal(startProblem(taken, { words: ['topic', 'list'] }), null)
   equal(startProblem(new Error('other'), { words }), null)
 })
+
+test('a command for another site keeps its NameServers, and gets the keys and certificates', () => {
+  const words = ['doctor', '-n', 'a:9876', '--context', 'prod', '--tls-ca=ca.pem']
+  equal(
+    runnable('`apogee doctor -n b:9876`, or `apogee standby forget`', { environment: {}, words }),
+    '`apogee doctor -n b:9876 --context prod --tls-ca ca.pem`, or `apogee standby forget -n a:9876 --context prod --tls-ca ca.pem`',
+  )
+})

@@ -1,8 +1,9 @@
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import type { BrokerNode } from '@apogee/broker/testing'
 import { ApogeeRequestCode, ResponseCode } from '@apogee/protocol'
 import { RemotingClient } from '@apogee/remoting'
+import type { Admin } from '../../admin.ts'
 import { TwoSites } from '../../testing/two-sites.ts'
 
 async function cells(world: TwoSites, verb: string, key: string, options = {}): Promise<string> {
@@ -135,4 +136,124 @@ for (const [silentS, limitS] of [
     equal(await cells(world, 'switch', 'action', { acceptsLoss: true }), 'promote')
     const tookMs = clock.monotonicMs() - startMs
     ok(tookMs < limitS * 1000, `${tookMs} ms`)
+  })
+
+/** Whether each name accepts a send at this site. */
+async function accepts(world: TwoSites, { messages }: Admin): Promise<boolean[]> {
+  const send = async (name: string): Promise<unknown> =>
+    messages.send(
+      { topic: 'orders', body: Buffer.from(name) },
+      await messages.placeFor('orders', name, 0),
+    )
+  const outcomes = await world.settle(Promise.allSettled(['broker-1', 'broker-2'].map(send)))
+  return outcomes.map(({ status }) => status === 'fulfilled')
+}
+
+/** Calls `before` for each stage of a switch that is sent to the second standby. */
+function interceptStages(t: TestContext, before: (stage: string | undefined) => void): void {
+  const invoke = Reflect.get(RemotingClient.prototype, 'invoke')
+  const intercepted: typeof invoke = function (this: RemotingClient, address, request, timeoutMs) {
+    if (request.code === ApogeeRequestCode.SWITCH_SITE && address === '10.0.5.2:10911')
+      before(request.fields?.get('stage'))
+    return invoke.call(this, address, request, timeoutMs)
+  }
+  t.mock.method(RemotingClient.prototype, 'invoke', intercepted)
+}
+
+test('status, doctor, the gauge and the switch agree on readiness at both sites', async () => {
+  const world = await TwoSites.open('masters')
+  const verdicts = async (): Promise<unknown[]> => [
+    await cells(world, 'status', 'isReady'),
+    [...world.primaries, ...world.standbys].map((node) => gauge(node, 'ready')).join(),
+    [await world.findings(), await world.findings(world.first)].map((text) =>
+      text.includes('not ready'),
+    ),
+    (await world.run('standby switch', { isDry: true })).isNegative,
+  ]
+  deepEqual(await verdicts(), ['true,true', '1,1,1,1', [false, false], false])
+  equal(await cells(world, 'status', 'source'), '10.0.0.1:10911,10.0.0.2:10911')
+  world.standbys[1]!.simHost.disk.setCapacity(7 * 2 ** 30, 93 * 2 ** 30)
+  await world.pass(13_000)
+  deepEqual(await verdicts(), ['true,false', '1,0,1,0', [true, true], true])
+})
+
+test('a standby that dies before it is prepared leaves every name at the first site', async (t) => {
+  const world = await TwoSites.open('masters')
+  interceptStages(t, (stage) => stage === 'prepare' && world.standbys[1]!.kill())
+  const { problems } = await world.run('standby switch', { wait: '5' })
+  match(problems![0]!.message, /broker-1 was not switched, because broker-2 could not be/)
+  deepEqual(await accepts(world, world.first), [true, true])
+  equal(await cells(world, 'status', 'switchedAtMs'), '0')
+})
+
+test('a name whose commit fails makes the command switch the others back', async (t) => {
+  const world = await TwoSites.open('masters')
+  interceptStages(t, (stage) => {
+    if (stage === 'commit') world.standbys[1]!.simHost.disk.setCapacity(7 * 2 ** 30, 93 * 2 ** 30)
+  })
+  const { problems } = await world.run('standby switch')
+  match(problems!.map(({ message }) => message).join(), /disk is full.*broker-1 was switched back/)
+  deepEqual(await accepts(world, world.first), [true, true])
+  deepEqual(await accepts(world, world.admin), [false, false])
+})
+
+test('in a disaster, a name without a standby does not block the others', async () => {
+  const world = await TwoSites.open('masters')
+  for (const node of [...world.primaries, world.standbys[1]!]) node.kill()
+  await world.pass(5000)
+  equal((await world.run('standby switch', { acceptsLoss: true, isDry: true })).isNegative, true)
+  const { problems, warnings } = await world.run('standby switch', { acceptsLoss: true })
+  match(problems![0]!.message, /broker-2 has no standby/)
+  match(warnings!.join(), /add standbyOf=10.0.1.1:9876/)
+  deepEqual(await accepts(world, world.admin), [true, false])
+})
+
+test('a standby that does not judge itself is judged by the command', async (t) => {
+  const world = await TwoSites.open('masters')
+  for (const { broker } of world.standbys) {
+    const { site } = broker!.services!
+    const status = site.status.bind(site)
+    t.mock.method(site, 'status', () => ({
+      ...status(),
+      notReady: undefined,
+      lacksStandbyOf: undefined,
+    }))
+  }
+  const { disk } = world.standbys[1]!.simHost
+  disk.setCapacity(7 * 2 ** 30, 93 * 2 ** 30)
+  await rejects(world.run('standby switch'), /nothing was switched.*broker-2.*disk is full/)
+  disk.setCapacity(2 ** 40)
+  const stages: unknown[] = []
+  interceptStages(t, (stage) => stages.push(stage))
+  equal(await cells(world, 'switch', 'action'), 'switch,switch')
+  deepEqual(stages, [undefined])
+})
+
+for (const isFenced of [false, true])
+  test(`a false alarm is undone ${isFenced ? 'after' : 'before'} the link has returned`, async () => {
+    const world = await TwoSites.open('raft')
+    const bodies = async (): Promise<string[]> => {
+      const messages = await world.settle(Array.fromAsync(world.first.messages.scan('orders')))
+      return messages.map(({ body }) => Buffer.from(body).toString()).sort()
+    }
+    await world.sendFirst('before')
+    await world.pass(2000)
+    await world.cutLink()
+    await world.run('standby switch', { acceptsLoss: true })
+    await world.sendFirst('during')
+    if (isFenced) {
+      world.world.network.heal()
+      await world.pass(15_000)
+      equal(await cells(world, 'status', 'unreplicated'), '1')
+    }
+    const pages = await world.atFirst(() => world.stream('standby undo', {}, 1000))
+    deepEqual(
+      pages.flatMap(({ problems = [] }) => problems),
+      [],
+    )
+    await world.sendFirst('later')
+    world.world.network.heal()
+    await world.pass(15_000)
+    deepEqual(await bodies(), ['before', 'during', 'later'])
+    deepEqual([await world.findings(), await world.findings(world.first)], ['', ''])
   })

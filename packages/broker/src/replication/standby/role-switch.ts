@@ -29,7 +29,6 @@ interface Parts {
 interface Preparation {
   readonly attempt: string | null
   readonly epoch: number
-  readonly ignoresSettings: boolean
   /** Null until everything is copied. */
   expiry: Timer | null
 }
@@ -98,7 +97,7 @@ export class RoleSwitch {
     const { refusal } = this
     if (refusal !== null || standby === null)
       return refusal ?? failed('the broker is not a standby')
-    const own: Preparation = { attempt, epoch: this.nextEpoch(), ignoresSettings, expiry: null }
+    const own: Preparation = { attempt, epoch: this.nextEpoch(), expiry: null }
     this.preparation = own
     this.isSwitching = true
     let problem = await standby.drain(own, ignoresSettings)
@@ -121,10 +120,10 @@ export class RoleSwitch {
     if (standby === null) return null
     if (!preparation?.expiry || preparation.attempt !== attempt)
       return aborted('the standby has restarted, or has stopped waiting for this command')
-    const objection = standby.objection(preparation.ignoresSettings)
-    const isOverruled = this.deps.siteFile.state.epoch >= preparation.epoch
     // The standby has everything, so it no longer needs its link.
-    if (isOverruled || (objection !== null && OF_THIS_SITE.includes(objection.code))) {
+    const objection = standby.objections(true).find(({ code }) => OF_THIS_SITE.includes(code))
+    const isOverruled = this.deps.siteFile.state.epoch >= preparation.epoch
+    if (isOverruled || objection !== undefined) {
       this.dropPrepared()
       return aborted(isOverruled ? 'the primary has resumed its writes' : objection!.message)
     }

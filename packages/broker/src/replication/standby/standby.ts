@@ -170,19 +170,18 @@ export class Standby {
     return [...(parseRaftPeers(config.values.dLegerPeers || group)?.keys() ?? [])]
   }
 
-  /** Returns the first reason why a planned switch must not happen now, or null. */
-  objection(ignoresSettings: boolean): SiteProblem | null {
+  /** Returns why a planned switch must not happen now. The reasons that pass by themselves are last. */
+  objections(ignoresSettings: boolean): SiteProblem[] {
     const { store } = this.deps
     const reasons = ignoresSettings ? withoutSettings(this.notReady) : this.notReady
-    const lasting = reasons.find(({ code }) => code !== NotReady.BEHIND)
-    if (lasting !== undefined) return lasting
     // The store notices a full disk only at its next retention pass.
     if (store.measureDisk().usedRatio > store.options.retention.fullRatio)
-      return {
+      reasons.push({
         code: NotReady.REJECTS_SENDS,
         message: 'it would reject sends, because its disk is full',
-      }
-    return reasons[0] ?? null
+      })
+    const isPassing = ({ code }: SiteProblem): number => Number(code === NotReady.BEHIND)
+    return reasons.sort((a, b) => isPassing(a) - isPassing(b))
   }
 
   heard({ lag }: SiteNote, askedMs: number | null): void {
@@ -217,8 +216,8 @@ export class Standby {
       this.copyOutsideLog(source),
       ...peers.local.map((one) => peers.exchange(one)),
     ])
-    const objection = this.objection(ignoresSettings)
-    if (objection !== null) return objection
+    const [objection] = this.objections(ignoresSettings)
+    if (objection !== undefined) return objection
     const mark = { epoch: String(epoch), storeId: identity.storeId, ...(attempt && { attempt }) }
     const response = await this.peers
       .ask(source.address, ApogeeRequestCode.STOP_SITE_WRITES, mark)

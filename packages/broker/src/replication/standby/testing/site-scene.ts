@@ -93,7 +93,7 @@ export class SiteScene {
   readonly roles: RoleSwitch
   /** The outcomes of the fakes. Draining and saving take 10 ms each. */
   drainProblem: SiteProblem | null = null
-  objection: SiteProblem | null = null
+  objections: SiteProblem[] = []
   saveError: Error | null = null
   tableError: Error | null = null
   isDurable = true
@@ -132,7 +132,7 @@ export class SiteScene {
     this.roles = new RoleSwitch(deps, {
       peers: Object.assign(this.peers, { exchange }),
       standby: isStandby
-        ? Object.assign(this.standby, { drain, objection: () => this.objection })
+        ? Object.assign(this.standby, { drain, objections: () => this.objections })
         : null,
       writes: this.writes,
     } as unknown as ConstructorParameters<typeof RoleSwitch>[1])
