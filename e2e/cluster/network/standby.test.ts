@@ -113,7 +113,7 @@ async function untilStored(
 
 async function switchSites(scene: Scene, from: DataCenter, to: DataCenter): Promise<void> {
   // All eight brokers restart at once, on the same cores.
-  const { commandMs, pauseMs } = await to.withPriority(() => plannedSwitch(from, to, NAMES))
+  const { commandMs, pauseMs } = await plannedSwitch(from, to, NAMES)
   report(`the switch took ${seconds(commandMs)}, and writes paused for ${seconds(pauseMs)}`)
   assertBound(pauseMs < PAUSE_MAX_MS, `writes paused for ${seconds(pauseMs)}`)
   const switchedMs = Date.now()

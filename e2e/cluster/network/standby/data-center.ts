@@ -1,8 +1,7 @@
 // The servers of one site. They share a network namespace, and have access control and enforced, verified TLS.
 import { equal } from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { getPriority, setPriority } from 'node:os'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { RequestCode, SITE_STATUS_KEY, type SiteStatus } from '@apogee/protocol'
@@ -22,7 +21,6 @@ export const NAMESRV_PORT = 9876
 export const PROXY_PORT = 9080
 const FIRST_BROKER_PORT = 10_911
 const PORTS_PER_BROKER = 10
-const HIGH_PRIORITY = -10
 
 interface DataCenterOptions {
   readonly dir: string
@@ -102,24 +100,6 @@ export class DataCenter {
 
   async kill(): Promise<void> {
     await Promise.all([...this.brokers, ...this.proxies, this.namesrv].map((one) => one.kill()))
-  }
-
-  /** Lets the servers run as if the other site and the applications had machines of their own. */
-  async withPriority<T>(work: () => Promise<T>): Promise<T> {
-    const set = (priority: number): void => {
-      const running = [...this.brokers, this.namesrv].filter(({ isRunning }) => isRunning)
-      // On Linux, each thread has its own priority.
-      for (const thread of running.flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`))) {
-        try {
-          setPriority(Number(thread), priority)
-        } catch (error) {
-          const hasEnded = (error as { info?: { code?: string } }).info?.code === 'ESRCH'
-          if (!hasEnded) throw error
-        }
-      }
-    }
-    set(HIGH_PRIORITY)
-    return await work().finally(() => set(getPriority()))
   }
 
   /** Runs the CLI at this site, so that it reaches the other one only over the link. Rejects if it fails. */
