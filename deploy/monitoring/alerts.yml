@@ -337,6 +337,30 @@ groups:
           description: "Run `apogee standby status` for the number of messages. Check the link between the sites and the standby's disk."
           runbook: docs/operating/monitoring.md#standby-site
 
+      - alert: ApogeeStandbyNotReady
+        # The two alerts above name their causes, and fire first.
+        expr: >-
+          max by (namespace, job, installation, cluster, node_id) (apogee_standby_ready) == 0
+          unless on (namespace, job, installation, cluster, node_id)
+          ALERTS{alertname=~"ApogeeStandbyDisconnected|ApogeeStandbyBehind", alertstate="firing"}
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No standby of {{ $labels.node_id }} in {{ $labels.cluster }} is ready to take over."
+          description: "Run `apogee standby status` for the reasons and their fixes."
+          runbook: docs/operating/monitoring.md#standby-site
+
+      - alert: ApogeeUnreplicatedMessages
+        expr: max by (namespace, job, installation, cluster, node_id) (apogee_standby_unreplicated_ranges) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.node_id }} in {{ $labels.cluster }} has set aside records that its current master lacks."
+          description: "List them with `apogee standby unreplicated`. Then run `apogee standby resend`, with --dismiss if they are not needed."
+          runbook: docs/operating/standby.md#when-the-old-site-returns
+
   - name: apogee-consumers
     rules:
       - alert: ApogeeConsumerLag

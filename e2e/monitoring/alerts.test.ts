@@ -23,8 +23,12 @@ const ONLY_IN_PROMTOOL = [
   'ApogeeScrubOverdue',
   'ApogeeStandbyBehind',
   'ApogeeStandbyDisconnected',
+  'ApogeeStandbyNotReady',
   'ApogeeTableChanged',
+  'ApogeeUnreplicatedMessages',
 ]
+/** The shared cluster has no standby site. */
+const WITHOUT_DATA = ['apogee_standby_ready', 'apogee_standby_lag_seconds']
 
 interface Dashboard {
   panels: { targets?: { expr: string }[] }[]
@@ -153,5 +157,8 @@ test('each variable and each query of the dashboard has data', async () => {
     const values = (await history(expr)).flatMap((result) => result.values)
     if (!values.some(([, value]) => Number.isFinite(Number(value)))) empty.push(expr)
   }
-  deepEqual(empty, [])
+  deepEqual(
+    empty.map((expr) => /(\w+)\{/.exec(expr)?.[1]),
+    WITHOUT_DATA,
+  )
 })

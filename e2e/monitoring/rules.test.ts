@@ -28,6 +28,7 @@ const ofKind = (name: string, kind: string): string =>
   `apogee_storage_damage_${name}{${LEADER},kind="${kind}"}`
 const CUT = `apogee_raft_members_cut{${LEADER},member="n1",peer="n2"}`
 const SLOW_LINK = `apogee_replication_link_slows_sends{${LEADER},slave="2"}`
+const STANDBY_READY = `apogee_standby_ready{${LEADER}}`
 const GONE = '1x60 stale'
 const IN_SYNC = 'apogee_replication_slave_in_sync{job="mq",instance="master",node_id="b",slave="1"}'
 
@@ -153,9 +154,24 @@ const FAULTS: Readonly<Record<string, readonly Series[]>> = {
     { [of('apogee_storage_slows_sends')]: then(0, 1) },
     { [of('apogee_storage_slows_sends')]: '1 1 1 0 '.repeat(23).trim() },
   ],
-  ApogeeStandbyBehind: [{ [of('apogee_standby_lag_seconds')]: then(0.1, 90) }],
+  ApogeeStandbyBehind: [
+    { [of('apogee_standby_lag_seconds')]: then(0.1, 90) },
+    { [of('apogee_standby_lag_seconds')]: then(0.1, 90), [STANDBY_READY]: then(1, 0) },
+  ],
+  ApogeeStandbyNotReady: [
+    { [STANDBY_READY]: then(1, 0) },
+    // A link that keeps failing never raises ApogeeStandbyDisconnected.
+    { [STANDBY_READY]: always(0), [of('apogee_standby_connected')]: '1 0 0 '.repeat(30).trim() },
+  ],
+  ApogeeUnreplicatedMessages: [
+    {
+      [of('apogee_standby_unreplicated_ranges')]: always(0),
+      [`apogee_standby_unreplicated_ranges{${FOLLOWER}}`]: then(0, 1),
+    },
+  ],
   ApogeeStandbyDisconnected: [
     { [of('apogee_standby_connected')]: then(1, 0) },
+    { [of('apogee_standby_connected')]: then(1, 0), [STANDBY_READY]: then(1, 0) },
     {
       [`apogee_broker_is_standby{${SLAVE}}`]: always(1),
       [`apogee_standby_connected{${SLAVE}}`]: then(1, 0),
@@ -214,6 +230,14 @@ const HARMLESS: Readonly<Record<string, Series>> = {
   'a restart of a standby': {
     [of('apogee_standby_connected')]: briefly(1, 0),
     [of('apogee_standby_lag_seconds')]: briefly(0.1, 170),
+    [STANDBY_READY]: briefly(1, 0),
+  },
+  'one of two standbys is ready': {
+    [STANDBY_READY]: always(0),
+    [`apogee_standby_ready{${FOLLOWER}}`]: always(1),
+  },
+  'unreplicated messages that are resent at once': {
+    [of('apogee_standby_unreplicated_ranges')]: briefly(0, 1),
   },
   'a former primary that is no longer backed up': {
     [BACKED_UP]: always(-30 * 3600),

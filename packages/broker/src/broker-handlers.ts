@@ -42,7 +42,7 @@ import { queueOffsetHandlers } from './position/queue-offset.ts'
 import { TimestampInquiries } from './position/timestamp-inquiries.ts'
 import { pullHandlers } from './pull/pull-message.ts'
 import { EXPIRED_BELOW_KEY } from './replication/shortening/expired-below.ts'
-import { countOpenTails, savedTailsHandler } from './replication/standby/saved-tails.ts'
+import { savedTailsHandler } from './replication/standby/saved-tails.ts'
 import { siteHandlers } from './replication/standby/site-handlers.ts'
 import { recallHandlers } from './send/recall-message.ts'
 import { sendBackHandlers } from './send/send-back.ts'
@@ -194,8 +194,6 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
   const { env, log } = deps
   const { clock, disk } = env
   const brokerAddr = (): string => services.advertised.brokerAddr
-  // Parts of the log are saved only while the store is closed.
-  const hasTails = countOpenTails({ ...services, disk }) > 0
   return [
     ...topicAdminHandlers({ ...services, clock }),
     ...groupAdminHandlers({ ...services, clock }),
@@ -215,7 +213,7 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
           info.set('openTransactions', String(await services.transactions.countOpen()))
           info.set('retirementStage', String(services.topics.retirementStage))
         }
-        info.set(OPEN_TAILS_KEY, String(hasTails ? countOpenTails({ ...services, disk }) : 0))
+        info.set(OPEN_TAILS_KEY, String(services.countOpenTails()))
         const { grpcAddress, remotingAddress } = services.advertised.proxy
         if (grpcAddress !== null) info.set('proxyGrpcAddress', grpcAddress)
         if (remotingAddress !== null) info.set('proxyRemotingAddress', remotingAddress)

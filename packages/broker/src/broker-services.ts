@@ -38,6 +38,7 @@ import { unlessRepairStalls } from './replication/repair-before-serving.ts'
 import type { Shortening } from './replication/shortening/plan-shortening.ts'
 import { pruneDivergedTails } from './replication/shortening/saved-parts.ts'
 import type { SlaveService } from './replication/slave/slave-service.ts'
+import { openTailCounter } from './replication/standby/saved-tails.ts'
 import { Site } from './replication/standby/site.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { RecentSends } from './send/dedup/recent-sends.ts'
@@ -69,6 +70,7 @@ export interface BrokerServices extends BaseServices, ReplicationServices {
   /** See TailRecoveryResult.cut. */
   startTruncation: Shortening | null
   site: Site
+  countOpenTails: () => number
   /** Null on a master. */
   slave: SlaveService | null
 }
@@ -192,12 +194,14 @@ async function servicesOf(
 }
 
 function withSite(
-  services: Omit<BrokerServices, 'metrics' | 'site'>,
+  services: Omit<BrokerServices, 'countOpenTails' | 'metrics' | 'site'>,
   { env, log, restart }: StartDeps,
 ): BrokerServices {
   const flush = (): Promise<Error[]> => flushTables(services.files)
   const site = new Site({ ...services, env, log, flush, restart })
-  return { ...services, site, metrics: new BrokerMetrics({ ...services, site, clock: env.clock }) }
+  const countOpenTails = openTailCounter({ disk: env.disk, store: services.store })
+  const all = { ...services, site, countOpenTails }
+  return { ...all, metrics: new BrokerMetrics({ ...all, clock: env.clock }) }
 }
 
 function transactionService(

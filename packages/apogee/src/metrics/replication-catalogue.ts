@@ -93,15 +93,19 @@ const RAFT: MetricSection = {
 const STANDBY: MetricSection = {
   title: 'Standby site',
   introduction:
-    'Only brokers that know another site report these. A standby reports its own lag, and a master that of its most current standby.',
+    'Only brokers that know another site report these, except for the unreplicated ranges. A standby reports its own lag, and a master that of its most current standby.',
   families: families('gauge', [], {
     apogee_broker_is_standby: '1 on a standby, and 0 at the primary site.',
     apogee_standby_connected:
       '1 if this standby, or any standby of this master, is replicating; otherwise 0.',
+    apogee_standby_ready:
+      '1 if this standby, or any standby of this master, could take over now without a loss; otherwise 0. Absent if unknown.',
     apogee_standby_lag_seconds:
       'Age of the oldest message that the standby lacks. On a disconnected standby, the time since it was last current.',
     apogee_standby_lag_messages:
       'Records that the standby lacks, including those of system topics. Estimated for a large backlog, and absent if unknown.',
+    apogee_standby_unreplicated_ranges:
+      'Parts of its commit log that this broker has set aside in diverged/, and that are not yet resent or dismissed.',
   }),
 }
 

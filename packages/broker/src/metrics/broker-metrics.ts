@@ -54,6 +54,7 @@ export interface BrokerMetricsDeps extends HealthDeps, ReplicationNumbersDeps {
   recentSends: { readonly table: { readonly evictedMs: number } }
   timers: TimerMessageService
   users: { readonly service: UserService | null }
+  countOpenTails: () => number
 }
 
 type Labels = Record<string, string>
@@ -88,6 +89,7 @@ export class BrokerMetrics {
   private readonly reads = new LatencyHistogram(READ_BOUNDS_S)
   /** Read from disk by `refresh`. */
   private earliestStoreTime = -1
+  private openTails: number | null = null
   private outlooks: readonly UnreadOutlook[] = []
   private choosing: Promise<boolean> | null = null
   private refreshing: Promise<boolean> | null = null
@@ -171,6 +173,7 @@ export class BrokerMetrics {
     const { clock, store, transactions } = this.deps
     const endMs = clock.monotonicMs() + READS_MS
     try {
+      this.openTails = this.deps.countOpenTails()
       this.earliestStoreTime = await store.earliestStoreTime()
       await transactions.refresh()
       await this.lag.refresh(endMs)
@@ -394,6 +397,8 @@ export class BrokerMetrics {
     for (const { labels, name, value } of replicationNumbers(this.deps)) {
       yield this.one(name, 'gauge', labels, value)
     }
+    if (this.openTails !== null)
+      yield this.one('apogee_standby_unreplicated_ranges', 'gauge', {}, this.openTails)
     const { raft } = this.deps.ha
     if (raft === null) return
     if (this.isAddressUp !== null)

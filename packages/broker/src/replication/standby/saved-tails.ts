@@ -51,8 +51,18 @@ export function savedTailsHandler(deps: SavedTailsDeps): Handler {
   })
 }
 
-export function countOpenTails(deps: SavedTailsDeps): number {
-  return listTails(deps).filter(({ end, resolvedTo }) => resolvedTo < end).length
+/**
+ * Returns a function that counts the ranges that are not resolved to their end. Ranges are saved only while the store is
+ * closed, so it no longer reads the directory once there are none.
+ */
+export function openTailCounter(deps: SavedTailsDeps): () => number {
+  const count = (): number =>
+    listTails(deps).filter(({ end, resolvedTo }) => resolvedTo < end).length
+  let open = count()
+  return () => {
+    if (open > 0) open = count()
+    return open
+  }
 }
 
 function folderOf(store: MessageStore): string {
