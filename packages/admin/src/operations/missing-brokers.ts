@@ -65,17 +65,14 @@ export function expectMasters(
   }
 }
 
-/** Reports the brokers among `readers` that answer in place of their master. */
+/** Reports the brokers among `readers` that answer in place of their master. A standby is the usual reader at its site. */
 export function reportStandIns(
   { scope }: AdminTransport,
   readers: readonly Pick<BrokerTarget, 'address' | 'brokerName' | 'brokerId'>[],
 ): void {
   for (const { address, brokerId, brokerName } of readers) {
-    if (brokerId === 0) continue
-    const source = isStandby({ brokerId })
-      ? 'has its master at the other site: its standby'
-      : 'has no master: its replica'
-    const reason = `${source} ${address} answered, and may lack the latest changes`
+    if (brokerId === 0 || isStandby({ brokerId })) continue
+    const reason = `has no master: its replica ${address} answered, and may lack the latest changes`
     scope?.addDown(missing(brokerName, reason))
   }
 }
