@@ -29,12 +29,41 @@ export const chineseHealth = {
   'Standby site': '灾备站点',
   replicating: '复制中',
   'not replicating': '复制已中断',
-  'Its last record was stored at {time}.': '其最后一条记录存储于 {time}。',
   'Other site': '另一站点',
   'Standby lag': '灾备延迟',
   '{seconds} s': '{seconds} 秒',
   'Unreplicated messages': '未复制的消息',
-  'The master is at the primary site': 'Master 位于主站点',
+  standby: '灾备',
+  Standbys: '灾备节点',
+  'Primary site': '主站点',
+  'This is the standby site': '这是灾备站点',
+  'It copies the primary site, and serves no producers or consumers.':
+    '它复制主站点的数据，不为生产者或消费者提供服务。',
+  'Copied from': '复制来源',
+  'no connection': '未连接',
+  '{address} (disconnected)': '{address}（已断开）',
+  'Name in commands': '命令中的名称',
+  'Standby ready': '灾备已就绪',
+  'Standby not ready': '灾备未就绪',
+  'Standby readiness unknown': '灾备就绪状态未知',
+  'The standby of {name} is not ready to take over': '{name} 的灾备节点尚未就绪，无法接管',
+  'The primary site is not responding': '主站点无响应',
+  'Part of the primary site is not responding': '主站点的部分 Broker 无响应',
+  'Still replicating: {names}. Try to restart the missing masters first.':
+    '仍在复制：{names}。请先尝试重启缺失的 Master。',
+  'If the primary site is really lost, switch to this site and move the applications:':
+    '如果确认主站点已无法恢复，请切换到本站点并迁移应用：',
+  'Expected loss: every message after the last replicated one.':
+    '预计丢失：最后一条已复制消息之后的所有消息。',
+  '{name}: the last replicated message was stored at {time}. Lag: {lag}.':
+    '{name}：最后一条已复制的消息存储于 {time}。延迟：{lag}。',
+  '{name}: no message has been replicated. Lag: {lag}.': '{name}：尚未复制任何消息。延迟：{lag}。',
+  '{name}: no standby can be promoted.': '{name}：没有可提升的灾备节点。',
+  'If it is running, check the link: addresses and details':
+    '如果主站点仍在运行，请检查链路：地址和详情',
+  'To do: set standbyOf': '待办：设置 standbyOf',
+  'Add this line to the configuration of {names}, and restart. Without it, a broker whose volume is replaced starts as a second primary.':
+    '请将此行添加到 {names} 的配置中并重启。否则，Broker 更换存储卷后会作为第二个主节点启动。',
   '{name} reports a problem between the sites': '{name} 报告站点之间存在问题',
   'Members cannot reach each other': '成员之间无法互相连接',
   '{from} and {to} cannot reach each other.': '{from} 与 {to} 无法互相连接。',

@@ -542,8 +542,8 @@ export const chinese = {
   'User {user} was created.': '用户 {user} 已创建。',
   'User {user} was updated.': '用户 {user} 已修改。',
   'Set password': '设置密码',
-  'The old password stops working immediately, so clients that use it are denied. To avoid that, use “apogee access rotate”.':
-    '旧密码立即失效，使用它的客户端将被拒绝。如需避免，请使用“apogee access rotate”。',
+  'The old password stops working immediately, so clients that use it are denied. To avoid that, use “{command}”.':
+    '旧密码立即失效，使用它的客户端将被拒绝。如需避免，请使用“{command}”。',
   Disable: '禁用',
   Enable: '启用',
   'All clients of this user will be denied access.': '此用户的所有客户端将从现在起被拒绝。',

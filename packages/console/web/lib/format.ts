@@ -1,4 +1,5 @@
 import { t } from './i18n.ts'
+import { withStandbyNames } from './server-text.ts'
 import { state } from './state.ts'
 
 export function formatNumber(value: number): string {
@@ -25,6 +26,11 @@ export function formatSpan(ms: number): string {
   return ms < 172_800_000
     ? t('{n} h', { n: Math.round(ms / 3_600_000) })
     : t('{n} days', { n: Math.round(ms / 86_400_000) })
+}
+
+/** Returns the name under which the pages show a broker. */
+export function brokerTitle(name: string): string {
+  return withStandbyNames(name, t('standby'))
 }
 
 function offsetMinutes(ms: number): number {

@@ -22,6 +22,11 @@ export const state = {
   preferences: storedPreferences(),
 }
 
+/** The NameServers that the console asks; none before a login. */
+export function ownNameServers(): readonly string[] {
+  return state.session?.cluster?.nameservers ?? []
+}
+
 export const events = new EventTarget()
 
 export function update(change: Partial<typeof state> = {}): void {

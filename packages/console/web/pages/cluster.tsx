@@ -1,16 +1,24 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { call, type Row } from '../lib/api.ts'
-import { formatBytes, formatSpan } from '../lib/format.ts'
+import { brokerTitle, formatBytes, formatSpan } from '../lib/format.ts'
 import { useCall, useMay } from '../lib/hooks.ts'
 import { type Text, t } from '../lib/i18n.ts'
 import { currentRoute, href } from '../lib/route.ts'
+import { disasterOf, isLost } from '../lib/sites.ts'
 import { CutNotice } from '../parts/cuts.tsx'
 import { Change, Opener } from '../parts/dialog.tsx'
 import { Badge, Card, Facts, Page, Tabs } from '../parts/frame.tsx'
 import { DamageNotices, scrubFacts } from '../parts/integrity.tsx'
 import { LoadNotices, loadFacts } from '../parts/load.tsx'
 import { Await, Sentence } from '../parts/notices.tsx'
-import { StandbyLink, StandbyNotice, standbyFacts } from '../parts/standby.tsx'
+import { DisasterNotice, StandbyNotice, StandbyOfNotice } from '../parts/site-notices.tsx'
+import {
+  PrimarySite,
+  Readiness,
+  StandbyLink,
+  StandbySite,
+  standbyFacts,
+} from '../parts/standby.tsx'
 import { Disk, Figure, Time } from '../parts/values.tsx'
 import { Servers } from './servers.tsx'
 
@@ -53,9 +61,21 @@ export function ClusterPage() {
             ),
           ]
           if (sets.length === 0) return <p class="empty">{t('No broker is registered.')}</p>
-          return sets.map(([name, members]) => (
-            <ReplicaSet key={name} name={name} members={members} />
-          ))
+          const disaster = disasterOf(results)
+          return (
+            <>
+              <DisasterNotice disaster={disaster} replicas={results} />
+              <StandbyOfNotice replicas={results} />
+              {sets.map(([name, members]) => (
+                <ReplicaSet
+                  key={name}
+                  name={name}
+                  members={members}
+                  isInDisaster={isLost(disaster, members[0]!.brokerName)}
+                />
+              ))}
+            </>
+          )
         }}
       </Await>
       {replicas.data && <Servers />}
@@ -72,7 +92,8 @@ function headOf(members: readonly Replica[]): Replica | undefined {
   )
 }
 
-function ReplicaSet({ members, name }: { name: string; members: readonly Replica[] }) {
+function ReplicaSet(props: { name: string; members: readonly Replica[]; isInDisaster: boolean }) {
+  const { isInDisaster, members, name } = props
   const head = headOf(members)
   const others = members.filter((one) => one !== head).sort((a, b) => a.name.localeCompare(b.name))
   const isRaft = members.some(({ memberId }) => memberId !== null)
@@ -89,18 +110,28 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
   }, [head?.name])
   const topology = isRaft ? 'Raft group' : others.length > 0 ? 'Master and slaves' : 'Single master'
   const isStandby = members.every(({ role }) => role === 'STANDBY')
-  const shape = <Badge>{t(isStandby ? 'Standby site' : topology)}</Badge>
+  const hasStandby = members.some(
+    ({ site }) => site?.role === 'primary' && site.otherSites.length > 0,
+  )
+  const shape = (
+    <>
+      <Readiness members={members} />
+      {hasStandby && <Badge>{t('Primary site')}</Badge>}
+      <Badge>{t(isStandby ? 'Standby site' : topology)}</Badge>
+    </>
+  )
+  const titled = [head, ...others].flatMap((one) =>
+    one ? { ...one, name: brokerTitle(one.name) } : [],
+  )
   return (
     <Card title={name} actions={shape}>
       {head && <CutNotice leader={head} />}
-      {members.map((one) => (
-        <StandbyNotice key={one.name} replica={one} />
-      ))}
+      {!isInDisaster && <StandbyNotice members={members} />}
       <div class="picture">
         {head ? (
           <Node replica={head} isHead />
         ) : isStandby ? (
-          <div class="node plain missing">{t('The master is at the primary site')}</div>
+          <PrimarySite members={members} />
         ) : (
           <div class="node bad missing">
             {t(
@@ -110,7 +141,7 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
             )}
           </div>
         )}
-        {others.length > 0 && (
+        {(others.length > 0 || hasStandby) && (
           <ul>
             {others.map((one) => (
               <li key={one.name}>
@@ -121,11 +152,20 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
                 />
               </li>
             ))}
+            {hasStandby && (
+              <li>
+                <StandbySite members={members} />
+              </li>
+            )}
           </ul>
         )}
       </div>
-      {[head, ...others].map((one) => one && <DamageNotices key={one.name} replica={one} />)}
-      {[head, ...others].map((one) => one && <LoadNotices key={one.name} replica={one} />)}
+      {titled.map((one) => (
+        <DamageNotices key={one.name} replica={one} />
+      ))}
+      {titled.map((one) => (
+        <LoadNotices key={one.name} replica={one} />
+      ))}
       <div role="log">
         {failovers.map(({ atMs, from, to }) => (
           <p key={atMs}>
@@ -173,8 +213,9 @@ function Node({
   isHead?: boolean
   canLead?: boolean
 }) {
-  const { address, diskUsed, isUp, name, problem, raftRole, sendTps, software, term } = replica
+  const { address, diskUsed, isUp, problem, raftRole, sendTps, software, term } = replica
   const { lastContact } = replica
+  const name = brokerTitle(replica.name)
   const uptimeMs = replica.startedAtMs && Math.max(0, Date.now() - replica.startedAtMs)
   const isServing = isUp && raftRole !== 'witness'
   const tone = !isUp ? 'bad' : isHead ? 'info' : 'plain'

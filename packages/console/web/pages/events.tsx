@@ -1,8 +1,9 @@
+import { brokerTitle } from '../lib/format.ts'
 import { useCall } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
 import { param, setParams } from '../lib/route.ts'
 import { Badge, Card, Check, Page } from '../parts/frame.tsx'
-import { Await } from '../parts/notices.tsx'
+import { Await, ServerText } from '../parts/notices.tsx'
 import { List } from '../parts/table.tsx'
 import { Time } from '../parts/values.tsx'
 import { ClusterTabs } from './cluster.tsx'
@@ -20,7 +21,7 @@ export function EventsPage() {
               rows={results.map((event, place) => ({ ...event, place })).reverse()}
               keyOf={({ place }) => String(place)}
               textOf={({ event, message, server, summary = '' }) =>
-                `${server} ${event} ${summary} ${message}`
+                `${server} ${brokerTitle(server)} ${event} ${summary} ${message}`
               }
               empty={t('No events have been recorded.')}
               tools={
@@ -35,12 +36,12 @@ export function EventsPage() {
                 {
                   title: t('Event'),
                   cell: ({ message, summary = message }) => (
-                    <span lang="en">{hasLogLines ? message : summary}</span>
+                    <ServerText text={hasLogLines ? message : summary} />
                   ),
                 },
                 {
                   title: t('Reported by'),
-                  cell: ({ server }) => <span class="nowrap">{server}</span>,
+                  cell: ({ server }) => <span class="nowrap">{brokerTitle(server)}</span>,
                 },
                 { title: t('Type'), cell: ({ event }) => <Badge>{event}</Badge> },
               ]}

@@ -1,15 +1,18 @@
 import type { Output, Row } from '../lib/api.ts'
+import { brokerTitle } from '../lib/format.ts'
 import { type Loaded, useCall } from '../lib/hooks.ts'
 import { type Text, t } from '../lib/i18n.ts'
 import { phoneScreen } from '../lib/layout.ts'
 import { href } from '../lib/route.ts'
 import { asSentence, checkSentence } from '../lib/sentence.ts'
+import { type Disaster, disasterOf, isLost } from '../lib/sites.ts'
 import { state } from '../lib/state.ts'
 import { Chart } from '../parts/chart.tsx'
 import { Card, Facts, Page, type Tone } from '../parts/frame.tsx'
 import { History, type Series } from '../parts/history.tsx'
 import { Await, CollapsibleNotice, Notice, Sentence } from '../parts/notices.tsx'
 import { SendButton } from '../parts/send.tsx'
+import { DisasterNotice, StandbySiteNotice } from '../parts/site-notices.tsx'
 import { Table } from '../parts/table.tsx'
 import { Figure } from '../parts/values.tsx'
 import { groupColumns } from './groups.tsx'
@@ -51,7 +54,10 @@ export function OverviewPage() {
   const history = useCall('history.cluster', {}, 5000)
   const topics = useCall('topics.list', {}, 30_000)
   const groups = useCall('groups.overview', {}, 10_000)
-  const checks = useCall('doctor.examine', {}, 30_000)
+  const replicas = useCall('cluster.replicas', {}, 5000).data?.results ?? []
+  const disaster = disasterOf(replicas)
+  // The checks must not contradict the notice, so they run again when a disaster begins or ends.
+  const checks = useCall('doctor.examine', {}, 30_000, String(disaster !== null))
   const topicCount = topics.data?.results.filter(({ kind }) => kind === 'normal').length
   const ofUsers = groups.data?.results.filter(({ isSystem }) => !isSystem)
   const behind = ofUsers?.filter(({ lag }) => lag).sort((a, b) => b.lag! - a.lag!) ?? []
@@ -60,7 +66,13 @@ export function OverviewPage() {
   )
   return (
     <Page title={t('Overview')}>
-      <Alerts checks={checks} groups={groups} />
+      <DisasterNotice disaster={disaster} replicas={replicas} />
+      {disaster === null && <StandbySiteNotice replicas={replicas} />}
+      <Alerts
+        checks={withoutDisaster(checks, disaster)}
+        groups={groups}
+        isInDisaster={disaster !== null}
+      />
       {topicCount === 0 && <FirstMessage />}
       <Facts
         isTiles
@@ -93,6 +105,15 @@ export function OverviewPage() {
   )
 }
 
+/** Omits the findings that the notice of a disaster already has: those of the standbys that have lost their primary. */
+function withoutDisaster(checks: Loaded<Output<'doctor.examine'>>, disaster: Disaster | null) {
+  const data = checks.data?.filter(
+    ({ id, status, target }) =>
+      id !== 'standby' || status !== 'problem' || !isLost(disaster, target.split('/')[0]),
+  )
+  return { ...checks, data }
+}
+
 function checkTitle(id: string): Text {
   return CHECK_TITLES[id] ?? 'Access control'
 }
@@ -101,8 +122,9 @@ function checkTitle(id: string): Text {
 function Alerts(props: {
   checks: Loaded<Output<'doctor.examine'>>
   groups: Loaded<Output<'groups.overview'>>
+  isInDisaster: boolean
 }) {
-  const { checks, groups } = props
+  const { checks, groups, isInDisaster } = props
   const ofUsers = groups.data?.results.filter(({ isSystem }) => !isSystem) ?? []
   const isStuck = ofUsers.some(({ stuckQueues }) => stuckQueues)
   const hasDeadLetters = ofUsers.some(({ newDeadLetters }) => newDeadLetters)
@@ -110,7 +132,9 @@ function Alerts(props: {
     !groups.error && groups.data?.problems.length === 0 && !isStuck && !hasDeadLetters
   const notices = (
     <>
-      <Await of={checks}>{(all) => <Checks checks={all} areGroupsWell={areGroupsWell} />}</Await>
+      <Await of={checks}>
+        {(all) => <Checks checks={all} isRestWell={areGroupsWell && !isInDisaster} />}
+      </Await>
       <Await of={groups}>{() => <GroupAlerts groups={ofUsers} />}</Await>
     </>
   )
@@ -164,8 +188,8 @@ function GroupAlerts({ groups }: { groups: readonly Row<'groups.overview'>[] }) 
   )
 }
 
-function Checks(props: { checks: readonly Row<'doctor.examine'>[]; areGroupsWell: boolean }) {
-  const { areGroupsWell, checks } = props
+function Checks(props: { checks: readonly Row<'doctor.examine'>[]; isRestWell: boolean }) {
+  const { checks, isRestWell } = props
   const having = (wanted: string) => checks.filter(({ status }) => status === wanted)
   const infos = checks.filter(({ isInfo }) => isInfo)
   const notices = (shown: typeof checks, tone: Tone) =>
@@ -173,7 +197,7 @@ function Checks(props: { checks: readonly Row<'doctor.examine'>[]; areGroupsWell
       <Notice
         key={`${id} ${target} ${message}`}
         tone={tone}
-        title={`${t(checkTitle(id))}: ${name ?? target}`}
+        title={`${t(checkTitle(id))}: ${brokerTitle(name ?? target)}`}
       >
         <Sentence text={checkSentence(name ?? target, message)} />
         <Sentence text={hint && asSentence(hint)} />
@@ -184,7 +208,7 @@ function Checks(props: { checks: readonly Row<'doctor.examine'>[]; areGroupsWell
     <section class="stack" aria-label={t('Problems')}>
       {notices(having('problem'), 'bad')}
       {notices(having('warning'), 'warning')}
-      {areGroupsWell && having('problem').length + having('warning').length === 0 && (
+      {isRestWell && having('problem').length + having('warning').length === 0 && (
         <Notice
           tone="good"
           title={t('No problems: {n} {n|check|checks} passed.', {
@@ -219,7 +243,7 @@ function FirstMessage() {
 }
 
 function charts({ delivered, lag, sent, timesMs }: Series, live: Output<'history.cluster'>) {
-  const disks = Object.entries(live.disks)
+  const disks = Object.entries(live.disks).map(([name, used]) => [brokerTitle(name), used] as const)
   const fullest = disks.sort(([, a], [, b]) => (b.at(-1) ?? 0) - (a.at(-1) ?? 0))
   const shown = fullest.slice(0, DISKS_SHOWN).sort(([a], [b]) => a.localeCompare(b))
   return (

@@ -1,4 +1,5 @@
 import type { Output } from '../lib/api.ts'
+import { brokerTitle } from '../lib/format.ts'
 import { useCall } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
 import { Badge, Card } from '../parts/frame.tsx'
@@ -64,7 +65,7 @@ function Proxies({ nameservers, proxies }: Output<'cluster.servers'>) {
           {
             title: t('Proxy'),
             cell: ({ isStandalone, name }) =>
-              t(isStandalone ? 'Standalone on {name}' : 'In {name}', { name }),
+              t(isStandalone ? 'Standalone on {name}' : 'In {name}', { name: brokerTitle(name) }),
           },
           { title: 'gRPC', cell: ({ grpcAddress }) => grpcAddress ?? '–' },
           { title: 'Remoting', cell: ({ remotingAddress }) => remotingAddress ?? '–' },

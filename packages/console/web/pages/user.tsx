@@ -3,6 +3,8 @@ import { type Input as CallInput, call, type Row } from '../lib/api.ts'
 import { useCall, useMay } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
 import { href } from '../lib/route.ts'
+import { pasteable } from '../lib/server-text.ts'
+import { ownNameServers } from '../lib/state.ts'
 import { Change, type DialogProps, Loss, Opener } from '../parts/dialog.tsx'
 import { Badge, Card, Check, Input, Page, Select } from '../parts/frame.tsx'
 import { Await, Notice } from '../parts/notices.tsx'
@@ -282,7 +284,8 @@ function SetPassword({ onClose, user }: UserProps) {
       <Loss
         lines={[
           t(
-            'The old password stops working immediately, so clients that use it are denied. To avoid that, use “apogee access rotate”.',
+            'The old password stops working immediately, so clients that use it are denied. To avoid that, use “{command}”.',
+            { command: pasteable('apogee access rotate', ownNameServers()) },
           ),
         ]}
       />

@@ -1,7 +1,7 @@
 // The load on a broker's disk and on the links to its replicas.
 
 import type { Row } from '../lib/api.ts'
-import { formatBytes, formatNumber } from '../lib/format.ts'
+import { brokerTitle, formatBytes, formatNumber } from '../lib/format.ts'
 import { type Text, t } from '../lib/i18n.ts'
 import { href } from '../lib/route.ts'
 import { Badge } from './frame.tsx'
@@ -106,7 +106,10 @@ function LinkNotice({ link, name }: { link: Load['links'][number]; name: string 
   return (
     <Notice
       tone={slowsSends ? 'warning' : 'info'}
-      title={t('The link from {name} to {replica} is saturated', { name, replica })}
+      title={t('The link from {name} to {replica} is saturated', {
+        name,
+        replica: brokerTitle(replica),
+      })}
     >
       <p>
         {t('{rate}, with {delay} of queueing on a round trip of {trip}; {size} behind.', {

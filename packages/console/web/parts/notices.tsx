@@ -6,7 +6,8 @@ import type { Loaded } from '../lib/hooks.ts'
 import { type Text, t } from '../lib/i18n.ts'
 import { phoneScreen } from '../lib/layout.ts'
 import { problemSentence } from '../lib/sentence.ts'
-import { state } from '../lib/state.ts'
+import { textParts } from '../lib/server-text.ts'
+import { ownNameServers, state } from '../lib/state.ts'
 import type { Tone } from './frame.tsx'
 
 const ERROR_TITLES: Readonly<Record<string, Text>> = {
@@ -85,9 +86,18 @@ export function CollapsibleNotice(props: Parameters<typeof Notice>[0]) {
 export function Sentence({ text }: { text: string | null | undefined }) {
   if (!text) return null
   return (
-    <p lang="en">
-      {text.split('`').map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))}
+    <p>
+      <ServerText text={text} />
     </p>
+  )
+}
+
+export function ServerText({ text }: { text: string }) {
+  const parts = textParts(text, ownNameServers())
+  return (
+    <span lang="en">
+      {parts.map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))}
+    </span>
   )
 }
 
