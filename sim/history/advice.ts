@@ -204,6 +204,11 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     },
   ],
   [
+    /is a standby at both sites.* run `apogee standby switch --accept-loss( -n)?/,
+    (history, { site }, [, isThere]) =>
+      history.switchTo((site === 'a') === (isThere === undefined) ? 'a' : 'b', true),
+  ],
+  [
     /add standbyOf=(\S+) to the settings of each broker at the standby site/,
     async ({ scene }, { site, text }, [, nameServers]) => {
       const isHere = text.startsWith('is a standby')

@@ -38,7 +38,7 @@ export class Scene extends ServerWorld {
   apacheRuns = 0
   /** The names of the links that are cut. */
   readonly cuts: Set<string> = new Set()
-  /** What keeps a server from accepting sends, by its name. */
+  /** The faults that keep a server from accepting sends, by its name. */
   readonly hindrances: Map<string, { cause: 'disk' | 'permission'; end: () => Promise<void> }> =
     new Map()
   /** Another cluster with the same names. */

@@ -88,6 +88,25 @@ describe('an intact or emptied store is not reported', () => {
   history('single', 'aged', ['delete the topic on Apache', 'run on Apache'])
 })
 
+describe('a standby is ready only if it can take over', () => {
+  history('single+standby', 'filled', ['shorten the retention of b0 for a while', 'switch to b'])
+  history('single+standby', 'filled', [
+    'start a copy of a0 as another cluster',
+    'kill site a',
+    'switch to b with loss',
+  ])
+  history('single+standby', 'filled', [
+    'point b0 at another cluster, and correct that',
+    'switch to b',
+  ])
+  history('masters+standby', 'filled', ['fill the disk of b1', 'switch to b'])
+  history('masters+standby', 'filled', ['switch to b, and kill a standby when the writes stop'])
+  history('raft+standby', 'switched', ['stop a1', 'stop a2', 'switch to a'])
+  history('sync+standby', 'switched', ['shorten the retention of a1 for a while'])
+  history('sync+standby', 'switched', ['delete config of b0'])
+  history('single+standby', 'after a disaster', ['start a0', 'undo at a'])
+})
+
 describe('the old site rejoins after a disaster', () => {
   history('raft+standby', 'after a disaster', ['restore the backup on a0'])
   history('async+standby', 'after a disaster', ['delete config of a1'])

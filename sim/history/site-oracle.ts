@@ -1,7 +1,9 @@
 // The rules of a cluster with two sites. Like the others, they know nothing of the mechanisms.
-import type { History } from './history.ts'
+import type { Consumer, Producer } from './applications.ts'
 import { isGroup, type SiteName, topologyOf } from './layouts.ts'
 import { TOPICS } from './ledger.ts'
+import type { Oracle } from './oracle.ts'
+import type { Scene } from './scene.ts'
 import type { Server } from './server.ts'
 
 /** The name of the message of another cluster. */
@@ -9,7 +11,14 @@ export const FOREIGN_MESSAGE = 'm0'
 /** A standby needs this long to notice a silent link, and to ask its primary again. */
 const NOTICE_MS = 6000
 
-export function saysReady({ services }: Server): boolean {
+interface History {
+  readonly scene: Scene
+  readonly oracle: Oracle
+  readonly producer: Producer
+  consumer(kind: 'restarted'): Consumer
+}
+
+function saysReady({ services }: Server): boolean {
   return services?.siteFile.isStandby === true && services.site.status()?.notReady?.length === 0
 }
 
@@ -70,7 +79,7 @@ function flawOf({ oracle, scene }: History, standby: Server): string | null {
   return scene.hindrances.has(standby.name) && !isSlave ? 'would reject sends' : null
 }
 
-/** Runs a planned switch. It leaves exactly one writable site, or changes nothing. `run` resolves to whether it succeeded. */
+/** A planned switch leaves exactly one writable site, or changes nothing. `run` resolves to whether it succeeded. */
 export async function checkSwitch(
   history: History,
   site: SiteName,
