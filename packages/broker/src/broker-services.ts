@@ -42,6 +42,7 @@ import { openTailCounter } from './replication/standby/saved-tails.ts'
 import { Site } from './replication/standby/site.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { RecentSends } from './send/dedup/recent-sends.ts'
+import { sendObstacle } from './send/send-obstacle.ts'
 import { recordApacheDeletions } from './start/apache-deletions.ts'
 import { TopicSpreader } from './topic/topic-spreader.ts'
 import { TransactionalMessageService } from './transaction/transactional-message-service.ts'
@@ -198,7 +199,15 @@ function withSite(
   { env, log, restart }: StartDeps,
 ): BrokerServices {
   const flush = (): Promise<Error[]> => flushTables(services.files)
-  const site = new Site({ ...services, env, log, flush, restart })
+  const obstacleDeps = { ...services, clock: env.clock }
+  const site = new Site({
+    ...services,
+    env,
+    log,
+    flush,
+    restart,
+    sendObstacle: () => sendObstacle(obstacleDeps),
+  })
   const countOpenTails = openTailCounter({ disk: env.disk, store: services.store })
   const all = { ...services, site, countOpenTails }
   return { ...all, metrics: new BrokerMetrics({ ...all, clock: env.clock }) }

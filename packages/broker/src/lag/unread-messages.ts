@@ -144,6 +144,8 @@ export class UnreadMessages {
    */
   async unconsumedFrom(): Promise<number> {
     const { expiry, store, topics } = this.deps
+    // The set is a live view.
+    const names = [...store.topicNames()]
     const read = new Set<string>()
     let oldest = store.maxPhysicalOffset
     const examine = ({ offset, queueId, topic }: Place): void => {
@@ -155,7 +157,7 @@ export class UnreadMessages {
       oldest = Math.min(before, store.positionOf(topic, queueId, first))
     }
     function* unreadPlaces(): Generator<Place | null> {
-      for (const topic of [...store.topicNames()]) {
+      for (const topic of names) {
         yield null
         if (topics.isSystemTopic(topic) || topics.select(topicOfLiteQueue(topic)) === undefined)
           continue

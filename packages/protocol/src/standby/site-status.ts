@@ -80,8 +80,8 @@ export interface SiteStatus {
   /** Why a standby does not replicate, or why a master has none. The message includes the next step. */
   readonly problem: SiteProblem | null
   /**
-   * Why the standby site could not take over now without a loss; empty if it is ready. A standby judges itself, and a master
-   * reports its best standby. Absent on the primary's other brokers, and if the standby runs Apogee 0.9.0.
+   * Why the standby site could not take over now without a loss; empty if it is ready. A standby judges itself, and a
+   * master reports its best standby. Absent on the primary's other brokers, and if the standby runs Apogee 0.9.0.
    */
   readonly notReady?: readonly SiteProblem[] | undefined
   /** Whether this standby's role is only in its store, so that it would start as a primary with an empty volume. */

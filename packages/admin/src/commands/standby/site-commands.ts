@@ -146,7 +146,7 @@ function skippedTexts({ skipped }: SwitchPlan): string[] {
   return skipped.map(({ reason }) => reason)
 }
 
-/** What remains to be done after a switch. */
+/** Returns the losses of a switch, and what remains to be done. */
 export function switchWarnings({ results, standbyOf, warnings }: SwitchResult): string[] {
   const hasSwitched = results.some(({ action }) => action === 'switch' || action === 'promote')
   const advice = hasSwitched ? [`if you have not yet done so, ${standbyOfAdvice(standbyOf)}`] : []

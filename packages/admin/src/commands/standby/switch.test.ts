@@ -111,7 +111,7 @@ test('both sites report a broken link with its cost, and a promotion then needs 
     ],
   )
   ok(ends.every((node) => gauge(node, 'lag_seconds')! > 25))
-  match(await world.findings(world.first), /disconnected and .* 3 messages behind/)
+  match(await world.findings(world.first), /disconnected, .* 3 messages behind/)
   match(await world.findings(), /is a standby that is disconnected/)
   await rejects(world.run('standby switch'), /last message is from \d{4}-.*--accept-loss/)
   const { warnings } = await world.run('standby switch', { acceptsLoss: true })

@@ -51,9 +51,7 @@ function checkLink(target: string, site: SiteStatus): Check[] {
     const cause = site.problem === null ? '' : ` [${site.problem.code}]`
     const hint =
       site.problem?.message ?? `check the site at ${site.otherSites.join(', ')} and the network`
-    return [
-      problem(ID, target, `${subject} that is disconnected and ${lagText(lag)}${cause}`, hint),
-    ]
+    return [problem(ID, target, `${subject} that is disconnected, ${lagText(lag)}${cause}`, hint)]
   }
   const text = `${subject}, ${lagText(lag)}`
   if (site.problem !== null)

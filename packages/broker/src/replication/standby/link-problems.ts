@@ -23,6 +23,13 @@ export function unreachable(
   return { code, message: `${fact}. ${advice}${details}` }
 }
 
+/** The primary has lost its role, for example with its volume. `otherSite` is set if it has the longest usable log. */
+export function withoutPrimary(brokerName: string, otherSite: string | null): SiteProblem {
+  const where = otherSite === null ? '' : ` -n ${shellWord(otherSite)}`
+  const message = `${brokerName} is a standby at both sites. To promote the one with the most messages, run \`apogee standby switch --accept-loss${where}\``
+  return { code: 'STANDBY_PRIMARY_UNREACHABLE', message }
+}
+
 export function connectionLost(address: string, { code, message }: SiteProblem): SiteProblem {
   const advice = TLS_FAILURE.test(message)
     ? TLS_ADVICE

@@ -124,6 +124,15 @@ const SITES: readonly (readonly [string, Partial<SiteFacts>, ...string[]])[] = [
     NOT_PROMOTABLE,
   ],
   [
+    'a slave with a defect of its own',
+    {
+      place: 'slave',
+      defects: problems(INCOMPLETE),
+      colleagues: [{ ...colleague('master'), notReady: [] }],
+    },
+    INCOMPLETE,
+  ],
+  [
     'a slave of an unready master',
     { place: 'slave', colleagues: [{ ...colleague('master'), notReady: problems(INCOMPLETE) }] },
     INCOMPLETE,

@@ -1,6 +1,6 @@
 // The one definition of a standby that is ready. Without I/O. The messages have no commands, because both sites show them.
 import { NotReady, type SiteProblem } from '@apogee/protocol'
-import type { SendObstacle } from '../../send/send-obstacle.ts'
+import type { SiteDeps } from './site-deps.ts'
 
 /** A planned switch stops the writes until the standby has the rest of the log. */
 const LAG_MS_MAX = 2000
@@ -24,7 +24,7 @@ export interface StandbyFacts {
   readonly isRepairing: boolean
   readonly lacksUnconsumed: boolean
   readonly settingChanges: readonly string[]
-  readonly sendObstacle: SendObstacle | null
+  readonly sendObstacle: ReturnType<SiteDeps['sendObstacle']>
   readonly isRegistered: boolean
 }
 
@@ -76,7 +76,12 @@ export function defectsOf(facts: StandbyFacts): SiteProblem[] {
 /** Returns why the site could not take over with this standby as its master; empty if it is ready. */
 export function notReadyOf(facts: SiteFacts): SiteProblem[] {
   const { colleagues, defects, oldMembers, place, replicaPlaces } = facts
-  if (place === 'slave') return [...ofMaster(colleagues)]
+  if (place === 'slave') {
+    const others = ofMaster(colleagues).filter((one) =>
+      defects.every(({ code }) => code !== one.code),
+    )
+    return bounded([...defects, ...others])
+  }
   const replicas = colleagues.filter((one) => !one.place || replicaPlaces.includes(one.place))
   const reasons = [...defects, ...quorumOf(facts, replicas)]
   if (!facts.isSeeded && defects.length === 0)

@@ -1,7 +1,7 @@
 import type { AccessControl } from '@apogee/access'
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import type { DiskWatch, PeerTrust } from '@apogee/ha'
+import type { PeerTrust } from '@apogee/ha'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { Role } from '../../config/role.ts'
@@ -22,7 +22,6 @@ export interface SiteDeps extends ReplicaOwners {
   access: AccessControl | null
   advertised: { readonly brokerAddr: string; isOwn(address: string): boolean }
   client: RemotingClient
-  diskWatch: Pick<DiskWatch, 'problem'>
   files: { readonly topics: TableFile }
   ha: HaServices
   masterServices: MasterServices
@@ -31,6 +30,8 @@ export interface SiteDeps extends ReplicaOwners {
   slave: SlaveService | null
   trust: PeerTrust
   users: { exchangeWith(address: string): Promise<boolean> }
+  /** Returns why this broker would reject sends as a master, or null. */
+  sendObstacle: () => { readonly kind: 'disk' | 'setting'; readonly reason: string } | null
   /** Saves all tables. */
   flush: () => Promise<Error[]>
   restart: (shortening?: Shortening) => void

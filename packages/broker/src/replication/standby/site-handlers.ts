@@ -70,17 +70,12 @@ export function siteHandlers({ config, site }: { config: BrokerConfig; site: Sit
       audited,
       header: SwitchSiteRequestHeader,
       handle({ connection, header }) {
-        const { attempt, stage } = header
-        if (stage !== null && !STAGES.includes(stage))
-          return refuse(ResponseCode.INVALID_PARAMETER, `stage must be one of ${STAGES.join(', ')}`)
-        if (stage !== null && stage !== SwitchStage.KEEP && !ATTEMPT.test(attempt ?? ''))
-          return badAttempt()
+        const refusal = checkStage(header)
+        if (refusal !== null) return refusal
         // The primary must not wait for a command that was interrupted.
-        if (stage === SwitchStage.PREPARE) connection.onClose(() => site.roles.abort(attempt!))
-        return switchSite(site, header).then((problem) => {
-          if (problem === null) return success()
-          return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, `[${problem.code}] ${problem.message}`)
-        }, notSaved)
+        if (header.stage === SwitchStage.PREPARE)
+          connection.onClose(() => site.roles.abort(header.attempt!))
+        return switchSite(site, header).then(answerOf, notSaved)
       },
     }),
     handler({
@@ -98,6 +93,18 @@ export function siteHandlers({ config, site }: { config: BrokerConfig; site: Sit
       },
     }),
   ]
+}
+
+function checkStage({ attempt, stage }: HeaderOf<typeof SwitchSiteRequestHeader>): Answer | null {
+  if (stage === null || stage === SwitchStage.KEEP) return null
+  if (!STAGES.includes(stage))
+    return refuse(ResponseCode.INVALID_PARAMETER, `stage must be one of ${STAGES.join(', ')}`)
+  return ATTEMPT.test(attempt ?? '') ? null : badAttempt()
+}
+
+function answerOf(problem: SiteProblem | null): Answer {
+  if (problem === null) return success()
+  return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, `[${problem.code}] ${problem.message}`)
 }
 
 function switchSite(

@@ -40,6 +40,8 @@ export interface SiteNote extends Switch, Pick<SiteState, 'before' | 'otherSites
   /** On a standby: its Raft member ID after a promotion, or `master` or `slave`. */
   readonly place?: string | undefined
   readonly lacksStandbyOf?: boolean | undefined
+  /** On a standby: the end of the log with which it would be promoted; −1 if it cannot be. */
+  readonly promotableEnd?: number | undefined
   /** On a standby: its own defects, and SiteStatus.notReady, which also considers the rest of its site. */
   readonly defects?: readonly SiteProblem[] | undefined
   readonly notReady?: readonly SiteProblem[] | undefined

@@ -19,7 +19,7 @@ export interface Switch {
   readonly forkAt: number
 }
 
-/** What a standby remembers of the site from which it has replicated. It stays after a promotion. */
+/** The facts that a standby remembers of the site from which it has replicated. It stays after a promotion. */
 export interface FollowedSite {
   /** Its NameServers as it names them itself, which can differ from standbyOf. */
   readonly site: string

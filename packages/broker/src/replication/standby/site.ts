@@ -180,7 +180,10 @@ export class Site {
     if (!this.source.isMaster) return undefined
     const connected = this.standbys.filter((peer) => this.isConnected(peer))
     if (connected.length === 0) return [this.absence]
-    const verdicts = connected.flatMap(({ note }) => (note!.notReady ? [note!.notReady] : []))
+    const masters = connected.filter(({ note }) => note!.place !== 'slave')
+    const verdicts = (masters.length > 0 ? masters : connected).flatMap(({ note }) =>
+      note!.notReady ? [note!.notReady] : [],
+    )
     return verdicts.sort((a, b) => a.length - b.length)[0]
   }
 
@@ -280,6 +283,7 @@ export class Site {
       followed: isSameSite && standby === null ? followed : undefined,
       expectedSite: isListed && !isSameSite ? followed?.site : undefined,
       place: standby?.place,
+      promotableEnd: standby?.promotableEnd,
       lacksStandbyOf: this.lacksStandbyOf,
       defects: isSameSite ? standby?.defects : undefined,
       notReady: standby?.notReady,

@@ -10,9 +10,8 @@ import {
 } from '@apogee/protocol'
 import { nameServers } from '../../config/name-server-addresses.ts'
 import { parseRaftPeers } from '../../config/raft-group.ts'
-import { sendObstacle } from '../../send/send-obstacle.ts'
 import { agedLag } from './lag-meter.ts'
-import { connectionLost, diverged, unreachable } from './link-problems.ts'
+import { connectionLost, diverged, unreachable, withoutPrimary } from './link-problems.ts'
 import { copyOrderConfig } from './order-config.ts'
 import { PrimarySurvey } from './primary-survey.ts'
 import { defectsOf, notReadyOf } from './readiness.ts'
@@ -100,6 +99,8 @@ export class Standby {
           code: 'STANDBY_PORT_FAILED',
           message: `${blocked.address} ${blocked.note!.sourceFailure}`,
         }
+      const { headless } = this
+      if (headless !== null) return headless
       const failures = this.peers.remote.flatMap(({ address, failure }) =>
         failure === '' ? [] : `${address}: ${failure}`,
       )
@@ -113,6 +114,30 @@ export class Standby {
     if (problem !== null || slave!.tables.failure === '') return problem
     const message = `topics, groups and offsets cannot be copied: ${slave!.tables.failure}`
     return { code: 'STANDBY_TABLES_FAILED', message }
+  }
+
+  /** See SiteNote.promotableEnd. */
+  get promotableEnd(): number {
+    const { configured, state } = this.deps.siteFile
+    return configured !== 'slave' && state.isSeeded ? this.commonEnd : -1
+  }
+
+  /** The problem of a cluster whose brokers all respond as standbys; otherwise null. */
+  private get headless(): SiteProblem | null {
+    const { config, siteFile } = this.deps
+    const { peers } = this
+    const isStandby = (peer: SitePeer): boolean =>
+      peers.isReachable(peer) && peer.note!.role === 'standby'
+    const local = peers.local.filter((peer) => peers.isReachable(peer))
+    if (peers.remote.length === 0 || ![...local, ...peers.remote].every(isStandby)) return null
+    const endOf = (all: SitePeer[]): number =>
+      Math.max(-1, ...all.map(({ note }) => note!.promotableEnd ?? -1))
+    const [here, there] = [Math.max(this.promotableEnd, endOf(local)), endOf(peers.remote)]
+    if (here < 0 && there < 0) return null
+    return withoutPrimary(
+      config.values.brokerName,
+      there > here ? siteFile.state.otherSites[0]! : null,
+    )
   }
 
   /** See SiteNote.place. */
@@ -135,7 +160,7 @@ export class Standby {
       ),
       lacksUnconsumed: this.survey.lacksUnconsumed,
       settingChanges: this.survey.settingChanges,
-      sendObstacle: sendObstacle({ ...this.deps, clock: env.clock }),
+      sendObstacle: this.deps.sendObstacle(),
       isRegistered: outer.registeredCount > 0,
     })
   }
