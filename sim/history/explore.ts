@@ -39,6 +39,9 @@ const DEEPER: readonly (readonly [starts: RegExp, depth: number, kinds?: string[
   [/^async degraded$|^single aged$/, 3, ['stop', 'zero']],
   [/^(?:single|async) filled$/, 3, ['apache']],
   [/^async filled$/, 3, ['roles', 'stop']],
+  [/^async filled$/, 2, ['crash', 'roles', 'restore', 'lose-log']],
+  [/^single filled$/, 2, ['crash', 'mount', 'lose-log', 'apache']],
+  [/^single\+standby filled$/, 2, ['crash', 'sites']],
 ]
 
 /** The full depth: one step of any kind from every prepared state, and then DEEPER. */
@@ -61,8 +64,12 @@ export async function enumerate(
   onFailure: (failure: Failure) => void,
 ): Promise<Totals> {
   const known = new Set<string>()
-  const isIncluded = (text: string): boolean =>
-    kinds === undefined || [...COMMON_KINDS, ...kinds].includes(stepsOf(layout).get(text)!.kind)
+  const isIncluded = (text: string, isLast: boolean): boolean => {
+    const { kind } = stepsOf(layout).get(text)!
+    // Such a step only prepares the next one.
+    if (kind === 'crash') return !isLast && kinds?.includes(kind) === true
+    return kinds === undefined || [...COMMON_KINDS, ...kinds].includes(kind)
+  }
   let histories = 0
   let level: Plan[] = [{ seed: 1, layout, from, keepsMaster: true, steps: [] }]
   for (let length = 0; length <= depth; length++) {
@@ -77,7 +84,7 @@ export async function enumerate(
       else if (length < depth)
         next.push(
           ...reached!.possibleSteps
-            .filter(isIncluded)
+            .filter((step) => isIncluded(step, length === depth - 1))
             .map((step) => ({ ...script, steps: [...script.steps, step] })),
         )
     }

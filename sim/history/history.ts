@@ -56,6 +56,8 @@ export class History {
         refusal?.code,
         values.brokerRole,
         unmounted,
+        server.savesBeforeCrash,
+        server.crashedAfter,
         changes,
         log,
         tables,

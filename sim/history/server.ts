@@ -21,11 +21,17 @@ export class Server extends BrokerProcess {
   unmounted: string | null = null
   /** The operator's changes of the store since the last start. */
   readonly changes: string[] = []
+  /** The next start is killed when it has saved this many files; 0 for never. */
+  savesBeforeCrash = 0
+  /** The save after which a start was last killed. */
+  crashedAfter = 0
+  private readonly log: (text: string) => void
   private locks = 0
 
   constructor(machine: Machine, node: BrokerNode, clock: Clock, trace: Trace) {
     super(machine.name, node, { clock, isDamagedByCuts: false, trace })
     this.site = machine.site
+    this.log = (text) => trace.add(this.name, text)
     this.lockId = this.newLockId()
     this.onStartError = (error) => {
       const code = error instanceof ApogeeError ? error.code : `${error.stack}`
@@ -74,11 +80,30 @@ export class Server extends BrokerProcess {
   }
 
   override start(): void {
+    const wasRunning = this.host.isRunning
     super.start()
     const { disk } = this.host
     if (!this.host.isRunning) return
+    if (!wasRunning && this.savesBeforeCrash > 0) this.crashAfterSaves()
     if (!disk.exists(`${ROOT}/lock`)) this.lockId = this.newLockId()
     Object.assign(disk, { fileId: (path: string) => (disk.exists(path) ? this.lockId : null) })
+  }
+
+  private crashAfterSaves(): void {
+    const { broker, host } = this
+    const { disk } = host
+    const apply = disk.apply.bind(disk)
+    const saves = this.savesBeforeCrash
+    let left = saves
+    this.savesBeforeCrash = 0
+    disk.apply = (changes, done) =>
+      apply(changes, (error) => {
+        if (--left !== 0 || this.broker !== broker || this.isUp) return done(error)
+        this.log('is killed during its start')
+        this.crashedAfter = saves
+        this.hold('kill')
+        this.release()
+      })
   }
 
   kill(): void {

@@ -9,6 +9,7 @@ import { storeSteps } from './store-steps.ts'
 import { ROOT } from './volume.ts'
 
 const HOUR_MS = 3_600_000
+const SAVES_OF_A_START = 18
 const catalogues = new Map<Layout, ReadonlyMap<string, Step>>()
 
 export function stepsOf(layout: Layout): ReadonlyMap<string, Step> {
@@ -23,6 +24,7 @@ function listSteps(layout: Layout): Step[] {
     ...APPLICATION_STEPS,
     ...CLUSTER_STEPS,
     ...names.flatMap((name) => processSteps(name, names.length > 1)),
+    ...names.filter((name) => /^(?:a0|a1|b0)$/.test(name)).flatMap(crashSteps),
     ...(isPair(layout) ? ['a0', 'a1'].map(promotion) : []),
     ...(hasStandby(layout) ? siteSteps(layout) : []),
     ...(hasStandby(layout) || isGroup(layout) ? [] : APACHE_STEPS),
@@ -204,6 +206,21 @@ function processSteps(name: string, hasPeers: boolean): Step[] {
     },
     ...(hasPeers ? [isolation] : []),
   ]
+}
+
+/** A start saves its conclusions one file at a time. These steps act only together with a later one. */
+function crashSteps(name: string): Step[] {
+  return Array.from({ length: SAVES_OF_A_START }, (_, index) => ({
+    text: `kill the next start of ${name} after save ${index + 1}`,
+    kind: 'crash',
+    isPossible: ({ scene }) =>
+      scene.servers.every(
+        ({ crashedAfter, savesBeforeCrash }) => crashedAfter + savesBeforeCrash === 0,
+      ),
+    perform({ scene }) {
+      scene.server(name).savesBeforeCrash = index + 1
+    },
+  }))
 }
 
 /** "A master is lost for good". The old master stays down, and starts as a slave later. */
