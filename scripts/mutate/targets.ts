@@ -55,12 +55,15 @@ export const TARGETS: Readonly<Record<string, Target>> = {
       `${STANDBY}/site-state.ts`,
       `${STANDBY}/write-stop.ts`,
       `${STANDBY}/role-switch.ts`,
+      `${STANDBY}/readiness.ts`,
     ],
     tests: [
       `${STANDBY}/site-note.test.ts`,
       `${STANDBY}/site-file.test.ts`,
       `${STANDBY}/write-stop.test.ts`,
       `${STANDBY}/role-switch.test.ts`,
+      `${STANDBY}/stages.test.ts`,
+      `${STANDBY}/readiness.test.ts`,
     ],
   },
 }

@@ -245,3 +245,17 @@ test('the background repair continues a confirmed range while a reader waits for
   await it.runFor(200)
   equal(it.isIntact, true)
 })
+
+test('a wait for a repair ends after a second, or with the repair', async () => {
+  const it = new RepairScene().connect('silent')
+  const repairing = it.readerFinds(100)!
+  const outcomes: boolean[] = []
+  const ask = (): void => void it.queue.endsSoon(repairing).then((one) => outcomes.push(one))
+  ask()
+  await it.runFor(1500)
+  ask()
+  ask()
+  it.replica = 'has_copy'
+  await it.runFor(900)
+  deepEqual(outcomes, [false, true, true])
+})

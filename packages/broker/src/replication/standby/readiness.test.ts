@@ -154,3 +154,14 @@ test('the reasons fit into a note, and show where they are cut', () => {
   match(defect!.message, /^it x{597}…$/)
   equal(notReadyOf({ ...ALONE, defects: problems(...'abcdefghijk'.split('')) }).length, 8)
 })
+
+test('a slave repeats the reasons of its master that it does not have itself', () => {
+  const master = { ...colleague('master'), notReady: problems(BEHIND, SETTINGS) }
+  const facts = {
+    ...ALONE,
+    place: 'slave',
+    defects: problems(BEHIND),
+    colleagues: [colleague('slave'), master],
+  }
+  deepEqual(notReadyOf(facts), problems(BEHIND, SETTINGS))
+})

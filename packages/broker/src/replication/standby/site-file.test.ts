@@ -220,3 +220,30 @@ test('a file that lacks a field is refused', async () => {
 test('at most four other sites are kept, newest first', () => {
   deepEqual(withSites(['a', 'b', 'c', 'd'], 'e', '', 'b'), ['e', 'b', 'a', 'c'])
 })
+
+test("the primary's retention applies unless it is set, until standbyOf names another site", async () => {
+  const followed = {
+    site: 'a:9876',
+    settings: { fileReservedTime: '720', deleteWhen: 'never', maxMessageSize: '1' },
+  }
+  const store = await Store.saved({ role: 'standby', standbyOf: 'a:9876', followed })
+  const { deleteWhen, fileReservedTime, maxMessageSize } = store.start({
+    standbyOf: 'a:9876;a2:9876',
+  })
+  deepEqual([fileReservedTime, deleteWhen, maxMessageSize], [720, '04', 4 << 20])
+  equal(store.start({ fileReservedTime: 72 }).fileReservedTime, 72)
+  equal(store.start({ standbyOf: 'c:9876' }).fileReservedTime, 72)
+  equal(store.file.state.standbyOf, 'c:9876')
+  deepEqual(
+    [
+      store.file.isSyncMaster,
+      store.start({ brokerRole: 'SYNC_MASTER' }) && store.file.isSyncMaster,
+    ],
+    [false, true],
+  )
+})
+
+test('a file with malformed facts about the primary is damaged', async () => {
+  const store = await Store.saved({ followed: { site: 1 } as never })
+  throws(() => store.start(), { code: 'CONFIG_FILE_DAMAGED' })
+})

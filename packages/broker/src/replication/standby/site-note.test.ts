@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { changeFor, decodeNote, encodeNote, type SiteNote } from './site-note.ts'
+import { changeFor, decodeNote, encodeNote, isStranger, type SiteNote } from './site-note.ts'
 import { NO_SITE, type SiteState } from './site-state.ts'
 import { noteOf } from './testing/site-scene.ts'
 
@@ -106,4 +106,42 @@ test("a restored primary takes the epoch before its standby's", () => {
     epoch: 9,
     otherSites: ['b:9876'],
   })
+})
+
+test('a caller is a stranger only if it names other NameServers than the known site', () => {
+  const followed = { site: 'inner:9876', settings: {} }
+  const known = { ...NO_SITE, otherSites: ['a1:9876;a2:9876', 'old:9876'] }
+  const configured = { ...known, standbyOf: 'a1:9876' }
+  const strangers = (own: SiteState, role: SiteNote['role'] = 'primary'): string[] =>
+    ['a2:9876;a3:9876', 'old:9876', 'inner:9876', 'c:9876'].filter((site) =>
+      isStranger(own, noteOf({ site, role })),
+    )
+  deepEqual(strangers(NO_SITE), [])
+  deepEqual(strangers(known), ['inner:9876', 'c:9876'])
+  deepEqual(strangers(known, 'standby'), [])
+  deepEqual(strangers(configured), [])
+  deepEqual(strangers({ ...configured, followed }), ['c:9876'])
+  deepEqual(strangers({ ...configured, followed, role: 'standby' }, 'standby'), ['c:9876'])
+})
+
+test('a note with a malformed optional field is rejected', () => {
+  const problems = [{ code: 'A', message: 'b' }]
+  const valid = noteOf({
+    defects: problems,
+    notReady: [],
+    place: 'n0',
+    expectedSite: 'a:1',
+    followed: { site: '', settings: { a: 'b' } },
+  })
+  deepEqual(decodeNote(encodeNote(valid)), valid)
+  for (const fields of [
+    { defects: {} },
+    { notReady: [...problems, { code: 'A' }] },
+    { place: 0 },
+    { expectedSite: null },
+    { followed: { site: '', settings: null } },
+    { followed: { settings: {} } },
+    { followed: { site: '', settings: { a: 'b', c: 1 } } },
+  ])
+    equal(decodeNote(Buffer.from(JSON.stringify({ ...valid, ...fields }))), null)
 })

@@ -80,6 +80,7 @@ export class SiteScene {
   /** The shortening of each restart, or null. */
   readonly restarts: (object | null)[] = []
   readonly topics: TopicConfigManager
+  readonly config: BrokerConfig
   readonly siteFile: { state: SiteState; isStandby: boolean; configured: SiteFile['configured'] }
   readonly log = { appended: LOG_END as number, confirmed: LOG_END as number, isSealed: false }
   readonly store = { hasQueuedMessages: true, lastStoreTimestamp: 7 }
@@ -119,6 +120,7 @@ export class SiteScene {
     const siteFile = { state: { ...NO_SITE, ...state }, isStandby, change }
     this.siteFile = { ...siteFile, configured: 'master' }
     const deps = this.fakeDeps(values)
+    this.config = deps.config
     this.writes = new WriteStop(deps)
     const drain = async ({ epoch }: { epoch: number }): Promise<SiteProblem | null> => {
       this.calls.push(`drain ${epoch}`)
