@@ -145,9 +145,20 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   ],
   [
     /apogee broker accept-loss/,
-    (history, finding) => {
-      history.scene.ledger.note('failover')
-      return history.scene.admin(finding.site).raft.acceptLoss(brokerNameOf(finding))
+    async (history, finding) => {
+      const { scene } = history
+      scene.ledger.note('failover')
+      await scene
+        .admin(finding.site)
+        .raft.acceptLoss(brokerNameOf(finding))
+        .catch((error: Error) => {
+          const [, id] =
+            /stop \S+\/n(\d), move its store aside, start it with an empty one/.exec(
+              error.message,
+            ) ?? []
+          if (id === undefined) throw error
+          return startEmpty(history, { ...finding, target: scene.server(`a${id}`).node.address })
+        })
     },
   ],
   [
@@ -253,7 +264,11 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
       if (hasOnlyStandbys(history)) await history.switchTo(site, true)
     },
   ],
-  [/^is a standby that is not ready[^:]*: it has deleted messages .* an empty store/, startEmpty],
+  [
+    /^is a standby that is not ready[^:]*: it has deleted messages .* move its store aside/,
+    // Nobody knows yet whether the primary's copy of the rest is intact.
+    (history, finding) => history.byOperator(() => startEmpty(history, finding)),
+  ],
   [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
 ]
 

@@ -58,13 +58,18 @@ function flawOf({ oracle, scene }: History, standby: Server): string | null {
   )
   // Damage is found only when it is read.
   if (lacking !== undefined && !scene.ledger.has('fault')) return `lacks ${lacking.name}`
-  const tablesOf = ({ services }: Server): string =>
-    TOPICS.map((topic) => [
-      services!.topics.select(topic) !== undefined,
-      services!.offsets.queryOffset(`restarted-${topic}`, topic, 0),
-    ]).join()
-  if (tablesOf(standby) !== tablesOf(master) && !scene.ledger.has('fault', 'rollback'))
-    return `has the tables ${tablesOf(standby)} instead of ${tablesOf(master)}`
+  // A promoted slave can know less than the standby.
+  const isOutdated = (topic: string): boolean => {
+    const [mine, theirs] = [standby, master].map(({ services }) =>
+      services!.topics.select(topic) === undefined
+        ? Number.NEGATIVE_INFINITY
+        : services!.offsets.queryOffset(`restarted-${topic}`, topic, 0),
+    )
+    return scene.ledger.has('failover', 'kill') ? mine! < theirs! : mine !== theirs
+  }
+  const outdated = TOPICS.find(isOutdated)
+  if (outdated !== undefined && !scene.ledger.has('fault', 'rollback'))
+    return `lacks the current topic or offsets of ${outdated}`
   const usable = scene.brokers.filter(
     (one) =>
       one.site === standby.site &&
