@@ -388,3 +388,20 @@ scenario('a restarted primary knows the lag of a standby that is down', 'master'
   deepEqual([lag?.messages, notReady?.[0]?.code], [3, 'STANDBY_ABSENT'])
   ok(lag!.ms >= 9000)
 })
+
+scenario(
+  'expired messages that only the primary still has do not count',
+  'master',
+  async (scene) => {
+    const master = await scene.ready()
+    await scene.restart(scene.standby, { fileReservedTime: 1 })
+    await age(scene, master, 73)
+    await scene.restart(scene.standby, { fileReservedTime: 72 })
+    await scene.notReady()
+    ok(
+      servicesOf(scene.standby).store.minPhysicalOffset >
+        servicesOf(master).store.minPhysicalOffset,
+    )
+  },
+  SMALL_FILES,
+)

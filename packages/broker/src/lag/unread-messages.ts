@@ -139,8 +139,8 @@ export class UnreadMessages {
   }
 
   /**
-   * Returns the log offset of the oldest unconsumed message, or the end of the log. In a topic that no group reads, all
-   * messages are unconsumed. A queue that cannot be read counts as unconsumed from the start of the log.
+   * Returns the log offset of the oldest unconsumed message, or the end of the log, but no offset in an expired file. In a
+   * topic that no group reads, all messages are unconsumed. So are those of a queue that cannot be read.
    */
   async unconsumedFrom(): Promise<number> {
     const { expiry, store, topics } = this.deps
@@ -168,7 +168,7 @@ export class UnreadMessages {
     }
     await this.inTurns(this.places(), examine)
     await this.inTurns(unreadPlaces(), examine)
-    return Math.max(oldest, store.minPhysicalOffset)
+    return Math.max(oldest, unexpiredFrom(store))
   }
 
   private async outlooks(): Promise<UnreadOutlook[]> {
@@ -292,6 +292,15 @@ export class UnreadMessages {
     }
     done?.()
   }
+}
+
+/** Returns the start of the first log file that has not expired. Throws a DiskError. */
+function unexpiredFrom(store: MessageStore): number {
+  const { reservedMs } = store.options.retention
+  let start = store.minPhysicalOffset
+  while ((store.retention.expiryOf(start)?.ageMs ?? 0) >= reservedMs)
+    start += store.replication.fileSize
+  return start
 }
 
 /** Predicts the deletion of the first message of a queue from `offset` on. Throws a DiskError. */

@@ -58,7 +58,7 @@ export function defectsOf(facts: StandbyFacts): SiteProblem[] {
   if (facts.lacksUnconsumed)
     add(
       NotReady.INCOMPLETE,
-      'it has deleted messages that are unconsumed at the primary: wait until they are consumed, or correct its retention and restart it with standbyOf and an empty store',
+      'it has deleted messages that are unconsumed at the primary: wait until they are consumed, or correct its retention, stop it, move its store aside, and start it with standbyOf',
     )
   if (settingChanges.length > 0) add(NotReady.SETTINGS, `it ${settingChanges.join('; it ')}`)
   if (sendObstacle !== null) {
