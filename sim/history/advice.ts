@@ -202,7 +202,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
       if (hasOnlyStandbys(history)) await history.switchTo(site, true)
       for await (const { problems, records } of scene.admin(site).standby.resend()) {
         for (const { message } of problems) {
-          const [, name, topic] = /^(\S+) stopped .* has no topic (\S+)/.exec(message) ?? []
+          const [, name, topic] = /^(\S+) .* has no topic ([^\s:]+)/.exec(message) ?? []
           if (topic !== undefined) await producer.createTopic(scene.masterOf(name!)!, topic)
           if (message.includes('damaged bytes')) oracle.reported()
         }

@@ -9,6 +9,7 @@ export { type BodyCodec, type BodyEntry, decodeBody, encodeBody } from './body/c
 export * from './body/connection.ts'
 export * from './body/damage.ts'
 export { deflateSteps } from './body/deflate-steps.ts'
+export * from './body/deletion-records.ts'
 export * from './body/group-sums.ts'
 export * from './body/ha-runtime-info.ts'
 export * from './body/heartbeat.ts'

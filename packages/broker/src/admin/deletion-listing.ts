@@ -1,6 +1,6 @@
 import type { Steps } from '@apogee/base'
+import { DELETION_RECORDS_FIELD } from '@apogee/protocol'
 import { type Answer, type Request, success } from '@apogee/remoting'
-import { DELETION_RECORDS_FIELD } from '../replication/deletion-records.ts'
 import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { answerTable, isKnown } from '../versions/table-version.ts'

@@ -8,6 +8,7 @@ import {
   CreateTopicRequestHeader,
   type DataVersion,
   DEDUPLICATED,
+  DELETION_RECORDS_FIELD,
   DeleteTopicRequestHeader,
   encodeBody,
   encodeBodySteps,
@@ -47,7 +48,6 @@ import type { Role } from '../config/role.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../persist/table-file.ts'
-import { DELETION_RECORDS_FIELD } from '../replication/deletion-records.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { TO_CREATE_TOPICS, TO_DELETE_TOPICS } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'

@@ -1,5 +1,5 @@
 import { isMalformed } from '@apogee/base'
-import { parseOffsetMsgId, topicOfLiteQueue } from '@apogee/protocol'
+import { parseOffsetMsgId } from '@apogee/protocol'
 import { usageError } from '../../admin-error.ts'
 import type { FoundMessage } from '../../operations/message/found-message.ts'
 import { sendAgain } from '../../operations/message/resent-place.ts'
@@ -108,7 +108,7 @@ async function resend(
   if (open !== undefined) throw usageError(`the transaction of ${open.msgId} is not committed`)
   const rows = []
   for (const message of messages) {
-    const sent = await sendAgain(admin, message, { topic: topicOfLiteQueue(message.topic) })
+    const sent = await sendAgain(admin, message)
     rows.push({
       msgId: message.msgId,
       status: sent.status,

@@ -59,11 +59,18 @@ async function* show(
       ? `${countOf(counts.get(reason)!, 'record')} skipped as ${reason}: ${text}`
       : [],
   )
+  const [failed = 0, held = 0] = [counts.get('failed'), counts.get('held')]
+  if (failed > 0) {
+    const behind = held === 0 ? '' : `, and ${held} held to keep their order`
+    warnings.push(
+      `${countOf(failed, 'message')} failed${behind}: remove the cause and repeat \`apogee standby resend\`, or add --dismiss to give them up. Do so before the resent messages expire, or they will be sent again`,
+    )
+  }
   const notes = [`${countOf(counts.get(outcome) ?? 0, 'message')} ${outcome}`]
   yield { ...table(COLUMNS, [], { notes, warnings }), isContinued }
 }
 
-/** Codes 106, 28, 26, 12, and SAVED_TAILS. */
+/** Codes 106, 28, 26, 21, 33, 351, 12, and SAVED_TAILS. */
 export const standbyUnreplicated: AdminCommand = command<
   UnreplicatedOptions & { withBody?: boolean }
 >({

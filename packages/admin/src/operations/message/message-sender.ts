@@ -52,7 +52,7 @@ export type SendPlace = Pick<QueueAt, 'address' | 'brokerName' | 'queueId'>
 const SEND_TIMEOUT_MS = 3_000
 const PRODUCER_GROUP = 'TOOLS_PRODUCER'
 /** Queues of a topic that a broker creates for a message. */
-const NEW_TOPIC_QUEUES = 4
+export const NEW_TOPIC_QUEUES = 4
 
 const STORED: Readonly<Record<number, SendStatus>> = {
   [ResponseCode.SUCCESS]: 'SEND_OK',
@@ -64,9 +64,9 @@ const STORED: Readonly<Record<number, SendStatus>> = {
 /** Sends single messages for tools. */
 export class MessageSender {
   private readonly transport: AdminTransport
-  private readonly topics: TopicOperations
+  private readonly topics: Pick<TopicOperations, 'memberRoute'>
 
-  constructor(transport: AdminTransport, topics: TopicOperations) {
+  constructor(transport: AdminTransport, topics: Pick<TopicOperations, 'memberRoute'>) {
     this.transport = transport
     this.topics = topics
   }

@@ -1,5 +1,14 @@
 import { javaHash } from '@apogee/base'
-import { MessageConst, MessageSysFlag, queueOfGroup, resentProperties } from '@apogee/protocol'
+import {
+  isDlqTopic,
+  isRetryTopic,
+  MessageConst,
+  MessageSysFlag,
+  queueOfGroup,
+  resentProperties,
+  sentTopicOf,
+  topicOfLiteQueue,
+} from '@apogee/protocol'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import type { TopicOperations } from '../topic/topic-operations.ts'
 import type { FoundMessage } from './found-message.ts'
@@ -21,18 +30,35 @@ export function resentMessage(stored: FoundMessage, topic: string): OutgoingMess
 
 /** Sends a copy of a stored message, with `changes`, to the queue that keeps its order. */
 export async function sendAgain(
-  { transport, topics }: { transport: AdminTransport; topics: TopicOperations },
+  {
+    transport,
+    topics,
+  }: { transport: AdminTransport; topics: Pick<TopicOperations, 'memberRoute'> },
   stored: FoundMessage,
-  changes: Partial<OutgoingMessage> & { readonly topic: string },
+  changes: Partial<OutgoingMessage> & { readonly place?: SendPlace | undefined } = {},
 ): Promise<SentMessage> {
-  const { topic, properties = stored.properties } = changes
+  const { topic = topicOfLiteQueue(stored.topic), properties = stored.properties } = changes
   const sender = new MessageSender(transport, topics)
-  const anywhere = await sender.placeFor(topic)
-  const places = writablePlaces(await sender.routeForSend(topic))
-  const { SHARDING_KEY } = MessageConst
-  const isSameGroup = properties.get(SHARDING_KEY) === stored.properties.get(SHARDING_KEY)
-  const place = isSameGroup ? resentPlace(places, stored, topic) : queueOfGroup(places, properties)
-  return sender.send({ ...resentMessage(stored, topic), ...changes }, place ?? anywhere)
+  const choosePlace = async (): Promise<SendPlace> => {
+    const places = writablePlaces(await sender.routeForSend(topic))
+    const { SHARDING_KEY } = MessageConst
+    const isSameGroup = properties.get(SHARDING_KEY) === stored.properties.get(SHARDING_KEY)
+    const place = isSameGroup
+      ? resentPlace(places, stored, topic)
+      : queueOfGroup(places, properties)
+    return place ?? (await sender.placeFor(topic))
+  }
+  const copy = resentMessage(stored, topic)
+  // A message without a UNIQ_KEY would otherwise get a new ID.
+  const kept = new Map(copy.properties).set(MessageConst.UNIQ_KEY, stored.msgId)
+  if (isRetryTopic(topic) || isDlqTopic(topic)) {
+    const origin =
+      stored.properties.get(MessageConst.RETRY_TOPIC) ??
+      sentTopicOf(stored.topic, stored.properties)
+    if (origin !== topic) kept.set(MessageConst.RETRY_TOPIC, origin)
+  }
+  const message = { ...copy, properties: kept, ...changes }
+  return sender.send(message, changes.place ?? (await choosePlace()))
 }
 
 /**

@@ -13,6 +13,13 @@ const REQUEST = { code: ApogeeRequestCode.SAVED_TAILS, header: SavedTailsRequest
 
 type Tail = SavedTail & { readonly address: string }
 
+export interface SavedEntry {
+  readonly record: FoundMessage
+  /** The start of its range. From there on, the primary's log can have other records. */
+  readonly forkAt: number
+  readonly isResolved: boolean
+}
+
 interface Cursor {
   readonly tail: Tail
   nextOffset: number
@@ -62,27 +69,22 @@ export class SavedLog {
     this.problems = problems
   }
 
-  /** Yields each record once, in log order, unless any of its copies is resolved. Holds one page of each file. */
-  async *records(signal?: AbortSignal): AsyncGenerator<FoundMessage> {
-    this.damage.clear()
-    const open = this.tails.filter(({ end, resolvedTo }) => resolvedTo < end)
-    const cursors = this.tails.map((tail): Cursor => {
+  /** Yields each record once, in log order, unless any of its copies is resolved. */
+  async *records(): AsyncGenerator<FoundMessage> {
+    const entries = this.read((tail) =>
       // A replica that was down during a resend does not know its progress.
-      const isAhead = open.some(
-        (other) => other.resolvedTo < tail.resolvedTo && other.end > tail.from,
-      )
-      return { tail, nextOffset: isAhead ? tail.from : tail.resolvedTo, page: [] }
-    })
-    while (!signal?.aborted) {
-      for (const cursor of cursors) await this.fill(cursor)
-      const [first] = cursors.flatMap(({ page }) => page.at(-1) ?? []).sort(byPlace)
-      if (first === undefined) return
-      const copies = cursors.filter(
-        ({ page }) => page.length > 0 && byPlace(page.at(-1)!, first) === 0,
-      )
-      for (const { page } of copies) page.pop()
-      if (copies.every(({ tail }) => tail.resolvedTo <= first.physicalOffset)) yield first
-    }
+      this.unfinished.some((other) => other.resolvedTo < tail.resolvedTo && other.end > tail.from),
+    )
+    for await (const { isResolved, record } of entries) if (!isResolved) yield record
+  }
+
+  /** Like `records`, but includes the resolved records of unfinished ranges, on which the others can depend. */
+  entries(signal?: AbortSignal): AsyncGenerator<SavedEntry> {
+    const { unfinished } = this
+    return this.read(
+      ({ end, from }) => unfinished.some((one) => one.from < end && one.end > from),
+      signal,
+    )
   }
 
   /** Stores on every broker that the records below `offset` need no more attention. */
@@ -95,6 +97,39 @@ export class SavedLog {
         values: { file: tail.file, resolvedTo },
       })
       tail.resolvedTo = resolvedTo
+    }
+  }
+
+  private get unfinished(): Tail[] {
+    return this.tails.filter(({ end, resolvedTo }) => resolvedTo < end)
+  }
+
+  /** Holds one page of each file. */
+  private async *read(
+    isReadWhole: (tail: Tail) => boolean,
+    signal?: AbortSignal,
+  ): AsyncGenerator<SavedEntry> {
+    this.damage.clear()
+    const cursors = this.tails.map(
+      (tail): Cursor => ({
+        tail,
+        nextOffset: isReadWhole(tail) ? tail.from : tail.resolvedTo,
+        page: [],
+      }),
+    )
+    while (!signal?.aborted) {
+      for (const cursor of cursors) await this.fill(cursor)
+      const [record] = cursors.flatMap(({ page }) => page.at(-1) ?? []).sort(byPlace)
+      if (record === undefined) return
+      const copies = cursors.filter(
+        ({ page }) => page.length > 0 && byPlace(page.at(-1)!, record) === 0,
+      )
+      for (const { page } of copies) page.pop()
+      yield {
+        record,
+        forkAt: Math.min(...copies.map(({ tail }) => tail.from)),
+        isResolved: copies.some(({ tail }) => tail.resolvedTo > record.physicalOffset),
+      }
     }
   }
 

@@ -1,36 +1,16 @@
 // Lists and resends the messages that only the former primary site had.
-import { isMalformed } from '@apogee/base'
-import {
-  type DelayLevels,
-  isDlqTopic,
-  isRetryTopic,
-  MessageConst,
-  OPEN_TAILS_KEY,
-  parseDelayLevels,
-  SystemTopic,
-} from '@apogee/protocol'
+import { OPEN_TAILS_KEY, topicOfLiteQueue } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
-import { type AdminTransport, invalidAnswer } from '../../transport/admin-transport.ts'
+import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { type Problem, problemOf } from '../answers.ts'
-import { ClusterOperations } from '../cluster-operations.ts'
 import type { FoundMessage } from '../message/found-message.ts'
-import { queryBroker } from '../message/key-query.ts'
-import { MessageSender, type SendPlace, writablePlaces } from '../message/message-sender.ts'
-import { resentMessage, resentPlace } from '../message/resent-place.ts'
 import { missing } from '../missing-brokers.ts'
 import { runtimeNumber } from '../runtime-values.ts'
-import { configAt } from '../server-config.ts'
-import { TopicOperations } from '../topic/topic-operations.ts'
-import { SavedLog } from './saved-log.ts'
-import { readDecisions, realTopicOf, type SkipReason } from './saved-records.ts'
-import {
-  isActiveMaster,
-  readOtherSites,
-  readSite,
-  type Site,
-  type SiteBroker,
-  type SiteSelection,
-} from './sites.ts'
+import { Deletions } from './deletions.ts'
+import { ResendTarget } from './resend-target.ts'
+import { type SavedEntry, SavedLog } from './saved-log.ts'
+import { asSent, readDecisions, type SkipReason } from './saved-records.ts'
+import { isActiveMaster, readOtherSites, readSite, type SiteSelection } from './sites.ts'
 
 export interface UnreplicatedOptions extends SiteSelection {
   /** Topics whose messages are not resent. */
@@ -42,7 +22,8 @@ export interface UnreplicatedOptions extends SiteSelection {
 export interface UnreplicatedRecord {
   /** With the topic and queue that it was sent to. A delayed message has `dueMs`. */
   readonly message: FoundMessage
-  readonly status: 'pending' | 'resent' | 'dismissed' | SkipReason
+  /** `failed` and `held` stay pending. A held message must not overtake a failed one. */
+  readonly status: 'pending' | 'resent' | 'dismissed' | 'failed' | 'held' | SkipReason
 }
 
 export interface UnreplicatedPage {
@@ -50,12 +31,16 @@ export interface UnreplicatedPage {
   readonly problems: readonly Problem[]
 }
 
+type Status = UnreplicatedRecord['status']
 type Outcome = 'pending' | 'resent' | 'dismissed'
 
 const PAGE_RECORDS = 100
-const SAME_ID_MAX = 32
+/** Each one can take a timeout, so the work on a broker name ends after this many in a row. */
+const UNANSWERED_MAX = 3
+/** The same after failures in this many topics or message groups, which must be remembered. */
+const FAILURES_MAX = 100_000
 
-/** Gives every message that needs it this outcome. A failure ends the work on its broker name, which keeps the order. */
+/** Gives every message that needs it this outcome. A message that fails stays pending. */
 export async function* walkUnreplicated(
   transport: AdminTransport,
   outcome: Outcome,
@@ -94,134 +79,124 @@ export async function* walkUnreplicated(
     const missed = [...log.problems, ...unknown]
     if (missed.length > 0) yield { records: [], problems: missed }
     const master = current.find(isActiveMaster)
-    if (master === undefined)
+    if (master === undefined) {
       yield { records: [], problems: [missing(name, 'has no master at its primary site')] }
-    else yield* walkLog(log, new Primary(transport, sites, master), outcome, options)
+      continue
+    }
+    const { nameservers } = sites.find((site) => site.brokers.includes(master))!
+    const target = new ResendTarget(transport.forNameServers(nameservers), master)
+    yield* new LogWalk(log, target, outcome, options).pages()
   }
 }
 
-async function* walkLog(
-  log: SavedLog,
-  primary: Primary,
-  outcome: Outcome,
-  { excludedTopics, signal }: UnreplicatedOptions,
-): AsyncGenerator<UnreplicatedPage> {
-  const records: UnreplicatedRecord[] = []
-  const problems: Problem[] = []
-  let handledBelow = 0
-  const save = async (): Promise<void> => {
-    if (outcome !== 'pending') await log.resolveBelow(handledBelow)
+/**
+ * One pass over the saved log of a broker name. The brokers store only the offset of the first pending message, so a later
+ * pass looks up the messages behind it at the primary.
+ */
+class LogWalk {
+  private readonly log: SavedLog
+  private readonly target: ResendTarget
+  private readonly deletions: Deletions
+  private readonly outcome: Outcome
+  private readonly options: UnreplicatedOptions
+  private readonly records: UnreplicatedRecord[] = []
+  private readonly problems: Problem[] = []
+  /** The ordered sequences that have a failed message. */
+  private readonly blocked = new Set<string>()
+  private readonly reported = new Set<string>()
+  private unanswered = 0
+  private reached = 0
+  private firstFailed = Number.POSITIVE_INFINITY
+
+  constructor(log: SavedLog, target: ResendTarget, outcome: Outcome, options: UnreplicatedOptions) {
+    this.log = log
+    this.target = target
+    this.deletions = new Deletions(target.transport, target.master)
+    this.outcome = outcome
+    this.options = options
   }
-  try {
-    const judge = await readDecisions(log.records(signal))
-    if (signal?.aborted) return
-    for await (const record of log.records()) {
-      handledBelow = record.physicalOffset
-      if (records.length === PAGE_RECORDS) {
-        await save()
-        yield { records: records.splice(0), problems: [] }
-        if (signal?.aborted) return
+
+  async *pages(): AsyncGenerator<UnreplicatedPage> {
+    const { deletions, log, problems, records } = this
+    const { signal } = this.options
+    try {
+      const judge = await readDecisions(log.entries(signal), (record) => deletions.note(record))
+      if (signal?.aborted) return
+      for await (const entry of log.entries()) {
+        const skipped = judge(entry.record)
+        if (entry.isResolved) continue
+        this.reached = entry.record.physicalOffset
+        if (records.length === PAGE_RECORDS) {
+          await this.save()
+          yield { records: records.splice(0), problems: problems.splice(0) }
+          if (signal?.aborted) return
+        }
+        const message = asSent(entry.record, (await this.target.settings()).levels)
+        const status = await this.handle({ ...entry, record: message }, skipped)
+        records.push({ message, status })
       }
-      const message = await primary.asSent(record)
-      let status: UnreplicatedRecord['status'] = judge(record) ?? outcome
-      if (status === outcome && excludedTopics?.includes(message.topic)) status = 'excluded'
-      if ((status === outcome || status === 'undecided') && (await primary.has(message)))
-        status = 'present'
-      if (status === 'resent') await primary.send(message)
-      records.push({ message, status })
+      this.reached = Number.POSITIVE_INFINITY
+    } catch (error) {
+      const problem = problemOf(log.brokerName, error)
+      const message = `${log.brokerName} stopped at offset ${this.reached}: ${problem.message}`
+      problems.push({ ...problem, message })
     }
-    handledBelow = Number.POSITIVE_INFINITY
-  } catch (error) {
+    await this.save().catch((error: unknown) => problems.push(problemOf(log.brokerName, error)))
+    for (const [target, bytes] of log.damage) {
+      const message = `${target} has ${bytes} damaged bytes, whose messages are lost unless another replica has them`
+      problems.push({ target, code: AdminErrorCode.FILE, message, retriable: false })
+    }
+    yield { records, problems }
+  }
+
+  private async save(): Promise<void> {
+    if (this.outcome !== 'pending')
+      await this.log.resolveBelow(Math.min(this.reached, this.firstFailed))
+  }
+
+  private async handle(entry: SavedEntry, skipped: SkipReason | null): Promise<Status> {
+    const { deletions, outcome, target } = this
+    const { record } = entry
+    if (skipped !== null && skipped !== 'undecided') return skipped
+    if (await deletions.voids(entry)) return 'deleted'
+    const isExcluded = this.options.excludedTopics?.some(
+      (topic) => topic === record.topic || topic === topicOfLiteQueue(record.topic),
+    )
+    if (skipped === null && isExcluded) return 'excluded'
+    if (skipped !== null || outcome !== 'resent')
+      return (await target.has(entry)) ? 'present' : (skipped ?? outcome)
+    const sequence = await target.sequenceOf(record)
+    try {
+      if (await target.has(entry)) return 'present'
+      if (sequence !== null && this.blocked.has(sequence)) return 'held'
+      await target.send(record, await deletions.isComplete(entry))
+      this.unanswered = 0
+      return 'resent'
+    } catch (error) {
+      await this.keepPending(record, sequence, error)
+      return 'failed'
+    }
+  }
+
+  /** Reports the first failure of each kind in a topic. Throws `error` if the pass must end. */
+  private async keepPending(
+    { msgId, physicalOffset, topic }: FoundMessage,
+    sequence: string | null,
+    error: unknown,
+  ): Promise<void> {
+    const { blocked, log, reported } = this
     const problem = problemOf(log.brokerName, error)
-    problems.push({
-      ...problem,
-      message: `${log.brokerName} stopped at offset ${handledBelow}: ${problem.message}`,
-    })
-  }
-  await save().catch((error: unknown) => problems.push(problemOf(log.brokerName, error)))
-  for (const [target, bytes] of log.damage) {
-    const message = `${target} has ${bytes} damaged bytes, whose messages are lost unless another replica has them`
-    problems.push({ target, code: AdminErrorCode.FILE, message, retriable: false })
-  }
-  yield { records, problems }
-}
-
-/** The current master of a broker name, at whichever site. */
-class Primary {
-  private readonly transport: AdminTransport
-  private readonly master: SiteBroker
-  private readonly sender: MessageSender
-  private readonly places = new Map<string, SendPlace[]>()
-  private levels: DelayLevels | null = null
-
-  constructor(local: AdminTransport, sites: readonly Site[], master: SiteBroker) {
-    const transport = local.forNameServers(
-      sites.find(({ brokers }) => brokers.includes(master))!.nameservers,
-    )
-    this.transport = transport
-    this.master = master
-    this.sender = new MessageSender(
-      transport,
-      new TopicOperations(transport, new ClusterOperations(transport)),
-    )
-  }
-
-  async asSent(record: FoundMessage): Promise<FoundMessage> {
-    const { properties, queueId, storeMs } = record
-    const topic = realTopicOf(record)
-    if (topic === record.topic) return record
-    const sent = {
-      ...record,
-      topic,
-      queueId: Number(properties.get(MessageConst.REAL_QUEUE_ID)),
-      queueOffset: -1,
-    }
-    if (record.topic === SystemTopic.TRANS_HALF) return sent
-    if (record.topic === SystemTopic.TIMER)
-      return { ...sent, dueMs: Number(properties.get(MessageConst.TIMER_OUT_MS)) + 1 }
-    this.levels ??= await this.readLevels()
-    return { ...sent, dueMs: storeMs + this.levels.delayMs(queueId + 1) }
-  }
-
-  /** Finds a producer's own retry, a transaction that was replicated, and a resend whose progress was not stored. */
-  async has({ body, msgId: key, topic }: FoundMessage): Promise<boolean> {
-    // An earlier retry has the same ID.
-    if (isRetryTopic(topic)) return false
-    const query = {
-      topic,
-      key,
-      indexType: 'U',
-      beginMs: 0,
-      endMs: Number.MAX_SAFE_INTEGER,
-      max: SAME_ID_MAX,
-    } as const
-    const { messages } = await queryBroker(this.transport, this.master, query)
-    return messages.some(
-      (one) => one.withheld === undefined && Buffer.compare(one.body, body) === 0,
-    )
-  }
-
-  async send(message: FoundMessage): Promise<void> {
-    const { msgId, topic } = message
-    if (!this.places.has(topic))
-      this.places.set(topic, writablePlaces(await this.sender.routeForSend(topic)))
-    const place =
-      resentPlace(this.places.get(topic)!, message, topic) ?? (await this.sender.placeFor(topic))
-    const copy = resentMessage(message, topic)
-    // A message without a UNIQ_KEY would otherwise get a new ID.
-    const properties = new Map(copy.properties).set(MessageConst.UNIQ_KEY, msgId)
-    const origin = message.properties.get(MessageConst.RETRY_TOPIC)
-    if (origin !== undefined && (isRetryTopic(topic) || isDlqTopic(topic)))
-      properties.set(MessageConst.RETRY_TOPIC, origin)
-    await this.sender.send({ ...copy, properties }, place)
-  }
-
-  private async readLevels(): Promise<DelayLevels> {
-    const { address } = this.master
-    const levels = parseDelayLevels(
-      (await configAt(this.transport, address)).get('messageDelayLevel') ?? '',
-    )
-    if (isMalformed(levels)) throw invalidAnswer(address, levels.detail)
-    return levels
+    this.unanswered = problem.code === AdminErrorCode.BROKER_UNREACHABLE ? this.unanswered + 1 : 0
+    // Without the index, a later pass would send the following messages again.
+    const { hasKeyIndex } = await this.target.settings()
+    const isFull = blocked.size + reported.size >= FAILURES_MAX
+    if (!hasKeyIndex || isFull || this.unanswered === UNANSWERED_MAX) throw error
+    this.firstFailed = Math.min(this.firstFailed, physicalOffset)
+    if (sequence !== null) blocked.add(sequence)
+    const kind = `${topicOfLiteQueue(topic)} ${problem.code} ${problem.responseCode}`
+    if (reported.has(kind)) return
+    reported.add(kind)
+    const message = `${log.brokerName} could not resend ${msgId}: ${problem.message}`
+    this.problems.push({ ...problem, message })
   }
 }

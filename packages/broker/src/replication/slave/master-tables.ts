@@ -3,6 +3,7 @@ import { type Clock, inSlices } from '@apogee/env'
 import {
   ConsumerOffsetSerializeWrapper,
   type DataVersion,
+  DELETION_RECORDS_FIELD,
   DelayOffsetSerializeWrapper,
   decodeBodySteps,
   FIRST_PAGE,
@@ -27,11 +28,7 @@ import {
   TABLE_VERSION_FIELD,
   TIMER_PROGRESS_FIELD,
 } from '../../versions/table-version.ts'
-import {
-  DELETION_RECORDS_FIELD,
-  type DeletionRecords,
-  decodeDeletionRecords,
-} from '../deletion-records.ts'
+import { type DeletionRecords, decodeDeletionRecords } from '../deletion-records.ts'
 
 /** A master that does not answer a small request within this time counts as gone. */
 const TIMEOUT_MS = 3000
