@@ -209,10 +209,8 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
         info.set(EXPIRED_BELOW_KEY, String(services.store.expiredBelow))
         if (header.withUnconsumedFrom === true)
           info.set(UNCONSUMED_FROM_KEY, String(await services.unread.unconsumedFrom()))
-        if (header.withUnread === true) {
+        if (header.withUnread === true)
           info.set('openTransactions', String(await services.transactions.countOpen()))
-          info.set('retirementStage', String(services.topics.retirementStage))
-        }
         info.set(OPEN_TAILS_KEY, String(services.countOpenTails()))
         const { grpcAddress, remotingAddress } = services.advertised.proxy
         if (grpcAddress !== null) info.set('proxyGrpcAddress', grpcAddress)

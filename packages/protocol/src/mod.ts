@@ -40,6 +40,7 @@ export * from './body/proxies.ts'
 export { TopicQueueMappingInfo } from './body/queue-mapping.ts'
 export * from './body/register-broker.ts'
 export * from './body/route.ts'
+export * from './body/runtime-keys.ts'
 export * from './body/setting-descriptions.ts'
 export { decodeSettingList, encodeSettingList } from './body/setting-list.ts'
 export {

@@ -21,7 +21,7 @@ import {
 } from './missing-brokers.ts'
 import { missingMembers } from './missing-members.ts'
 import { type ReplicaStatus, replicaStatuses } from './replica-status.ts'
-import { brokerPermissions } from './server-config.ts'
+import { readSendFacts } from './send-obstacles.ts'
 import { requirePrimary } from './standby/site-status.ts'
 import type { BrokerStatus, BrokerTarget, Where } from './where.ts'
 
@@ -134,9 +134,8 @@ export class ClusterOperations {
   /** Returns the replication state of masters and slaves. Rejects like `status`. */
   async replicas(clusterName?: string): Promise<Answers<ReplicaStatus>> {
     const { results, problems } = await this.status(clusterName)
-    const up = results.filter(({ runtime }) => runtime !== null)
     return {
-      results: replicaStatuses(results, await brokerPermissions(this.transport, up)),
+      results: replicaStatuses(results, await readSendFacts(this.transport, results)),
       problems,
     }
   }

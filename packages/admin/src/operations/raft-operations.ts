@@ -4,16 +4,22 @@ import { parseAddress } from '@apogee/remoting'
 import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import { BrokerOperations } from './broker-operations.ts'
-import type { ClusterOperations } from './cluster-operations.ts'
+import { ClusterOperations } from './cluster-operations.ts'
 import { leastStale, type StaleMember } from './raft-loss.ts'
 import { peersText, type RaftMember, raftMembers, witnessStates } from './raft-peers.ts'
 import {
+  lostSends,
   removalObstacle,
   type SetMembersOptions,
   unfinishedChange,
   wantedMembers,
 } from './raft-resize.ts'
-import { isDiskProblem } from './replica-status.ts'
+import {
+  hindersTakeOver,
+  readSendFacts,
+  type SendObstacle,
+  sendObstacleOf,
+} from './send-obstacles.ts'
 import { requirePrimary } from './standby/site-status.ts'
 import { wait } from './wait.ts'
 import type { BrokerTarget } from './where.ts'
@@ -110,8 +116,17 @@ export class RaftOperations {
     return await this.change(brokerName, (members) => members.set(id, peerAddress))
   }
 
-  /** Removes a broker from a group. A leader transfers leadership first. */
+  /** Removes a broker from a group. A leader transfers leadership first. Rejects with ADMIN_REFUSED if the others would accept no sends. */
   async remove(brokerName: string, id: string): Promise<void> {
+    const current = await this.members(brokerName)
+    const staying = current.filter((one) => one.id !== id && one.role !== 'leaving')
+    const wanted = new Map(staying.map((one) => [one.id, one.peerAddress]))
+    const lost = lostSends(current, wanted, await this.obstacles(brokerName))
+    if (lost !== null) {
+      const message = `${brokerLabel(brokerName, 0, id)} cannot be removed: ${lost}`
+      const hint = 'repair those members, or add another one first'
+      throw new AdminError(AdminErrorCode.REFUSED, message, { hint })
+    }
     await this.change(brokerName, (members) => {
       if (!members.delete(id)) throw noMember(brokerName, id, members)
     })
@@ -151,9 +166,17 @@ export class RaftOperations {
     { lingerMs = 0, signal, skipsCatchUp = false }: SetMembersOptions,
   ): Promise<string | null> {
     const members = await this.members(brokerName)
-    const obstacle = removalObstacle(members, wanted)
+    const isRemoval = members.some(({ id }) => !wanted.has(id))
+    const obstacles = isRemoval ? await this.obstacles(brokerName) : new Map<string, null>()
+    const obstacle = removalObstacle(members, wanted) ?? lostSends(members, wanted, obstacles)
     if (obstacle !== null) return obstacle
-    const successor = members.find(({ id, role }) => role === 'follower' && wanted.has(id))
+    const leaders = obstacles.get(members.find(({ role }) => role === 'leader')?.id ?? '') ?? null
+    const successor = members.find(
+      ({ id, role }) =>
+        role === 'follower' &&
+        wanted.has(id) &&
+        !hindersTakeOver(obstacles.get(id) ?? null, leaders),
+    )
     const isLeaderLeaving = members.some(({ id, role }) => role === 'leader' && !wanted.has(id))
     if (isLeaderLeaving && successor !== undefined && lingerMs > 0) {
       await this.lead(brokerName, successor.id)
@@ -185,14 +208,19 @@ export class RaftOperations {
       const message = `${brokerName} is electing a leader: retry the command`
       throw new AdminError(AdminErrorCode.BUSY, message, { retriable: true })
     }
-    await this.checkDisk(brokerName, id, said)
+    const obstacles = await this.obstacles(brokerName)
+    const isHindered = (one: string): boolean =>
+      hindersTakeOver(obstacles.get(one) ?? null, obstacles.get(said.get('raftLeader')!) ?? null)
+    if (isHindered(id)) throw cannotTakeOver(brokerName, id, obstacles.get(id)!)
     const { results: configs } = await this.brokers.config({ brokerName })
     const configOf = (self: string | undefined): ReadonlyMap<string, string> | undefined =>
       configs.find(({ value }) => value.get('dLegerSelfId') === self)?.value
     const running = runningMembers(said)
     // The new leader follows its own configuration.
     const preferred = configOf(id)?.get(PREFERRED) ?? ''
-    const first = preferred.split(';').find((one) => one === id || running.includes(one))
+    const first = preferred
+      .split(';')
+      .find((one) => one === id || (running.includes(one) && !isHindered(one)))
     if (first !== undefined && first !== id) throw takesOverAgain(brokerName, id, first, preferred)
     const where = { brokerAddr: target.address }
     const before = configOf(said.get('raftLeader'))?.get(PREFERRED) ?? ''
@@ -231,19 +259,24 @@ export class RaftOperations {
     throw new AdminError(AdminErrorCode.BUSY, message, { hint: 'run `apogee doctor`' })
   }
 
-  /** Rejects with ADMIN_REFUSED if the disk of a member keeps it from leading. `said` is the status of the leader. */
-  private async checkDisk(
-    brokerName: string,
-    id: string,
-    said: ReadonlyMap<string, string>,
-  ): Promise<void> {
-    const address = raftMembers(said.get('raftClients')).get(id)
-    const { results } = await this.brokers.status({ brokerName })
-    const member = results.find(({ broker }) => broker.address === address)
-    const problem = member?.value.get('replicationProblem')
-    if (!isDiskProblem(problem)) return
-    const message = `${brokerLabel(brokerName, 0, id)} cannot take over: ${problem}`
-    throw new AdminError(AdminErrorCode.REFUSED, message, { hint: 'repair or enlarge its disk' })
+  /** Returns why each responding member would reject sends as the leader, by id. */
+  private async obstacles(brokerName: string): Promise<Map<string, SendObstacle | null>> {
+    // A member that hangs must not delay its own removal, nor count as missed.
+    const brief = this.transport.sparing(this.transport.timeoutMs)
+    brief.scope = null
+    const members = (await this.cluster.brokers()).filter((one) => one.brokerName === brokerName)
+    const { results } = await new ClusterOperations(brief).withRuntimes(members)
+    const facts = await readSendFacts(brief, results)
+    return new Map(
+      results.flatMap(({ address, runtime }) => {
+        const own = facts.get(address)
+        const id = own?.config?.get('dLegerSelfId')
+        // Only its own state matters, so the leader is judged like a follower.
+        return id === undefined
+          ? []
+          : [[id, sendObstacleOf({ brokerId: 1, runtime }, own)] as const]
+      }),
+    )
   }
 
   private async untilLed(
@@ -335,6 +368,12 @@ function storedOf(said: ReadonlyMap<string, string>): Map<string, string> {
 /** Returns the ids of the leader and of the members from which it hears. `said` is what the leader tells about itself. */
 export function runningMembers(said: ReadonlyMap<string, string>): string[] {
   return [said.get('raftLeader')!, ...storedOf(said).keys()]
+}
+
+function cannotTakeOver(brokerName: string, id: string, obstacle: SendObstacle): AdminError {
+  const message = `${brokerLabel(brokerName, 0, id)} cannot take over: ${obstacle.reason}`
+  const hint = obstacle.kind === 'disk' ? 'repair or enlarge its disk' : 'change that setting first'
+  return new AdminError(AdminErrorCode.REFUSED, message, { hint })
 }
 
 function takesOverAgain(

@@ -1,7 +1,9 @@
 // Decides what keeps a Raft group from having the members of a list.
+
 import { parseAddress } from '@apogee/remoting'
 import { usageError } from '../admin-error.ts'
 import { type RaftMember, raftMembers } from './raft-peers.ts'
+import { hindersTakeOver, obstaclesText, type SendObstacle } from './send-obstacles.ts'
 
 /** A member that is further behind would hold up every send, if the quorum needed it. */
 const BEHIND_BYTES_MAX = 16 << 20
@@ -39,6 +41,31 @@ export function removalObstacle(
   return weak.length === 0
     ? null
     : `no member can be removed while ${names(weak)} is down or far behind`
+}
+
+/**
+ * Returns why a group would stop accepting sends with only the `wanted` members; otherwise null. `obstacles` are by id.
+ * A member that has not started yet counts as able, and so does every member of a group that rejects sends already.
+ */
+export function lostSends(
+  members: readonly RaftMember[],
+  wanted: ReadonlyMap<string, string>,
+  obstacles: ReadonlyMap<string, SendObstacle | null>,
+): string | null {
+  const leader = members.find(({ role }) => role === 'leader')
+  const isRemoval = members.some(({ id, role }) => !wanted.has(id) && role !== 'joining')
+  if (leader === undefined || obstacles.get(leader.id) || !isRemoval) return null
+  const staying = members.filter(({ id }) => wanted.has(id))
+  const hindered = staying
+    .map(({ id, name }) => ({ name, obstacle: obstacles.get(id) ?? null }))
+    .filter(({ obstacle }) => hindersTakeOver(obstacle, null))
+  if (hindered.length === 0) return null
+  const dataCount = wanted.size - staying.filter(({ isWitness }) => isWitness).length
+  if (hindered.length >= dataCount)
+    return `no remaining member would accept sends${obstaclesText(hindered)}`
+  const failing = hindered.filter(({ obstacle }) => obstacle!.kind === 'disk')
+  if (wanted.size - failing.length > wanted.size / 2) return null
+  return `the remaining members would have no quorum of working disks${obstaclesText(failing)}`
 }
 
 /** Returns what a Raft group that has accepted the list still has to do; null when it is done. */

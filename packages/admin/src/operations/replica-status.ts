@@ -1,15 +1,11 @@
-import { isReadable, isWriteable } from '@apogee/protocol'
+import { isReadable } from '@apogee/protocol'
 import { type BrokerIdentity, brokerIdentity } from './broker-identity.ts'
+import { type SendFacts, sendObstacleOf, storesSends } from './send-obstacles.ts'
 import { isStandby } from './standby/site-status.ts'
 import type { BrokerStatus } from './where.ts'
 
 /** The kinds of requests that a broker serves to clients. */
 export const SINGLE_COPY = 'stores new messages on one disk, because no follower keeps up'
-
-/** Whether the `problem` of a replica is that its disk hangs, fails or is full. */
-export function isDiskProblem(problem: string | null | undefined): problem is string {
-  return problem?.startsWith('REPLICA_DISK_') === true
-}
 
 type Served = 'write' | 'read'
 
@@ -41,14 +37,14 @@ export interface ReplicaStatus extends BrokerIdentity {
   readonly slaves: number | null
   /** For a master: number of replicas in sync, the master included. */
   readonly inSyncReplicas: number | null
-  /** Masters serve both, if brokerPermission allows it. A slave serves reads while no master of its name answers. */
+  /** Masters serve reads if brokerPermission allows it, and writes if they accept sends. A slave serves reads while no master of its name answers. */
   readonly serves: readonly Served[]
 }
 
-/** Combines what brokers tell about themselves and about each other. `permissions` has brokerPermission by address. */
+/** Combines what brokers tell about themselves and about each other. `facts` are by address. */
 export function replicaStatuses(
   brokers: readonly BrokerStatus[],
-  permissions: ReadonlyMap<string, number> = new Map(),
+  facts: ReadonlyMap<string, SendFacts> = new Map(),
 ): ReplicaStatus[] {
   return brokers.map((broker) => {
     const master = brokers.find(
@@ -56,9 +52,11 @@ export function replicaStatuses(
         brokerId === 0 && brokerName === broker.brokerName && clusterName === broker.clusterName,
     )
     const isUp = broker.runtime !== null
-    const permission = permissions.get(broker.address)
+    const own = facts.get(broker.address)
     const isPermitted = (service: Served): boolean =>
-      permission === undefined || (service === 'write' ? isWriteable : isReadable)(permission)
+      service === 'write'
+        ? storesSends(sendObstacleOf(broker, own))
+        : isReadable(Number(own?.config?.get('brokerPermission') ?? 6))
     return {
       clusterName: broker.clusterName,
       brokerName: broker.brokerName,

@@ -1,5 +1,4 @@
 import type { Clock } from '@apogee/env'
-import { isWriteable } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { Role } from '../config/role.ts'
@@ -7,13 +6,14 @@ import type { ConsumerLag } from '../lag/consumer-lag.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { LastBackup } from '../persist/last-backup.ts'
 import type { HaServices } from '../replication/ha-services.ts'
-import { sendStop } from '../send/send-request.ts'
+import { type SendObstacleDeps, sendObstacle } from '../send/send-obstacle.ts'
 
 export interface HealthDeps {
   config: BrokerConfig
   role: Role
   clock: Clock
   store: MessageStore
+  diskWatch: SendObstacleDeps['diskWatch']
   ha: HaServices
   lag: ConsumerLag
   lastBackup: LastBackup
@@ -52,9 +52,8 @@ function acceptsSends(deps: HealthDeps): boolean {
   const { commitLog } = deps.store
   return (
     actsAsMaster(deps) &&
-    sendStop(deps) === null &&
-    // Without the permission, the routes give producers no queue of this broker.
-    isWriteable(deps.config.values.brokerPermission) &&
-    !(commitLog.ended || commitLog.full || commitLog.isBusy(1))
+    sendObstacle(deps) === null &&
+    deps.role.writeRefusal(true) === null &&
+    !(commitLog.ended || commitLog.isSealed || commitLog.isBusy(1))
   )
 }

@@ -1,10 +1,11 @@
 import type { Clock, Disk } from '@apogee/env'
-import { CURRENT_VERSION, Version } from '@apogee/protocol'
+import { CURRENT_VERSION, SEND_OBSTACLE_KEY, Version, WRITE_REFUSAL_KEY } from '@apogee/protocol'
 import type { RehearsalMark } from '@apogee/store'
 import type { Role } from '../config/role.ts'
 import { smallVolume, spaceOf } from '../config/volume-size.ts'
 import { type ReplicationInfoDeps, replicationInfo } from '../replication/replication-info.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
+import { sendObstacle } from '../send/send-obstacle.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { rateText } from '../stats/rate-ring.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
@@ -22,6 +23,7 @@ export interface RuntimeInfoDeps extends ReplicationInfoDeps {
   schedule: ScheduleMessageService
   timers: TimerMessageService
   requests: RequestMetrics
+  topics: { readonly retirementStage: number }
 }
 
 /** Thread pools that Apache's broker reports. This broker has none, and always reports empty queues for them. */
@@ -49,6 +51,7 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
     ['pageCacheLockTimeMills', '0'],
     ['earliestMessageTimeStamp', String(await store.earliestStoreTime())],
     ['startAcceptSendRequestTimeStamp', String(config.values.startAcceptSendRequestTimeStamp)],
+    ...sendInfo(deps),
     ...space(deps),
     ['unrepairedRecords', String(store.damage.found - store.damage.repaired)],
     ...scrubInfo(deps),
@@ -67,6 +70,16 @@ function buildInfo({ build }: RuntimeInfoDeps): [string, string][] {
   return [
     ['apogeeVersion', build.version],
     ['apogeeCommit', build.commit],
+  ]
+}
+
+function sendInfo(deps: RuntimeInfoDeps): [string, string][] {
+  const { role, topics } = deps
+  const obstacle = sendObstacle(deps)
+  return [
+    [SEND_OBSTACLE_KEY, obstacle === null ? '' : `${obstacle.kind}: ${obstacle.reason}`],
+    [WRITE_REFUSAL_KEY, role.isMaster ? (role.writeRefusal(true)?.remark ?? '') : ''],
+    ['retirementStage', String(topics.retirementStage)],
   ]
 }
 

@@ -39,7 +39,7 @@ export interface SendServices {
 }
 
 /** Returns why a master refuses all sends at the moment, whatever their topics; null when it does not. */
-export function sendStop({
+function sendStop({
   clock,
   config,
   role,

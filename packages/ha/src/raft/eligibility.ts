@@ -13,6 +13,7 @@ const ELECTION_DEFERRED =
 interface EligibilityDeps {
   readonly admission: Admission
   readonly core: RaftCore
+  readonly defers: () => string | null
   readonly fitness: LeaderFitness
   readonly log: Logger
   readonly logs: LogComparison
@@ -37,7 +38,7 @@ export class Eligibility {
 
   /** To be called as an input of the core. */
   check(nowMs: number): void {
-    const { admission, core, fitness, log, logs, peers, tables } = this.deps
+    const { admission, core, defers, fitness, log, logs, peers, tables } = this.deps
     const { witnesses } = admission
     const { isFounder } = tables
     core.setHasTables(tables.isSufficient)
@@ -52,7 +53,7 @@ export class Eligibility {
     const problem =
       this.isRetiring && core.role === 'follower'
         ? 'this member is shutting down'
-        : (this.unfitness ?? hindrance)
+        : (this.unfitness ?? hindrance ?? (fitness.mayDefer(nowMs, core) ? defers() : null))
     core.setFit(problem === null, nowMs, problem ?? '')
     if (obstacle === this.loggedObstacle) return
     this.loggedObstacle = obstacle

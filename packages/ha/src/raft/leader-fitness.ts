@@ -17,8 +17,8 @@ const HANG_MS = 5000
 const UNREADABLE_MS = 60_000
 /** Failed reads that are further apart do not belong together, ms. */
 const READ_AGAIN_MS = 2000
-/** A node whose disk is short of room leaves an election to the others for this long, ms. */
-const SHORT_OF_ROOM_MS = 2000
+/** A node that would reject sends leaves an election to the others for this long, ms. */
+const DEFER_MS = 2000
 
 type JudgedLog = Pick<RaftLog, 'isShortOfRoom' | 'isStuck' | 'lacksRecords' | 'replication'>
 
@@ -69,6 +69,11 @@ export class LeaderFitness {
     return nowMs > this.askedMs + REPAIR_MS
   }
 
+  /** Whether another node leads, or the others still have time to elect one. */
+  mayDefer(nowMs: number, { role }: RaftGroupView): boolean {
+    return role === 'follower' && nowMs < this.followedMs + DEFER_MS
+  }
+
   /** Returns why another node must lead; null: this one may. Must be called whenever the log moves, and at each tick. */
   problem(nowMs: number, group: RaftGroupView, isIrreplaceable: boolean): string | null {
     const { replication } = this.log
@@ -92,9 +97,8 @@ export class LeaderFitness {
       return 'the disk of this member is much slower than those of the others'
     if (probed !== null && probed !== DISK_FULL && !isIrreplaceable) return probed.message
     // A nearly full leader stays fit, because it still serves consumers. It hands over when a follower has room.
-    const defers = group.role === 'follower' && nowMs < this.followedMs + SHORT_OF_ROOM_MS
     const isShort = this.log.isShortOfRoom || probed === DISK_FULL
-    if (defers && isShort) return 'the disk of this member is nearly full'
+    if (isShort && this.mayDefer(nowMs, group)) return 'the disk of this member is nearly full'
     const leavesToOthers = this.log.lacksRecords && nowMs <= this.startedMs + REPAIR_MS
     return leavesToOthers
       ? 'the commit log of this member has damaged records that await repair'

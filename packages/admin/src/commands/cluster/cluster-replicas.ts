@@ -1,7 +1,7 @@
 import { brokerLabel } from '@apogee/base'
 import { raftMembers, witnessStates } from '../../operations/raft-peers.ts'
 import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
-import { brokerPermissions } from '../../operations/server-config.ts'
+import { readSendFacts, sendObstacleOf } from '../../operations/send-obstacles.ts'
 import type { BrokerStatus } from '../../operations/where.ts'
 import {
   type AdminCommand,
@@ -50,9 +50,14 @@ export const clusterReplicas: AdminCommand = command<Options>({
 
 async function readReplicas(context: CommandContext, options: Options): Promise<CommandOutput> {
   const { results, problems } = await context.admin.cluster.status(options.clusterName)
-  const up = results.filter(({ runtime }) => runtime !== null)
-  const replicas = replicaStatuses(results, await brokerPermissions(context.transport, up))
+  const facts = await readSendFacts(context.transport, results)
+  const replicas = replicaStatuses(results, facts)
   const notes = [
+    ...replicas.flatMap(({ address, brokerId, isUp, name, serves }, at) =>
+      brokerId === 0 && isUp && !serves.includes('write')
+        ? `${name} accepts no sends: ${sendObstacleOf(results[at]!, facts.get(address))!.reason}`
+        : [],
+    ),
     ...replicas.flatMap(({ name, problem }) => (problem === null ? [] : [`${name}: ${problem}`])),
     ...unregisteredMembers(results, replicas),
   ]

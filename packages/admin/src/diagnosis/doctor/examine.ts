@@ -54,6 +54,7 @@ import { examineReplicaLogs } from './replica-log-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkRetention } from './retention-checks.ts'
 import { checkClock, checkDisk, checkVersions, type RuntimeInfo } from './runtime-checks.ts'
+import { checkSends } from './send-checks.ts'
 import { checkUnsupportedSettings, checkZones, examineOtherSettings } from './settings-checks.ts'
 import { examineStableAddresses } from './stable-address-checks.ts'
 import { examineStandby } from './standby-checks.ts'
@@ -128,6 +129,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
     ...(await examineReplicaLogs(deps.admin, members, deps.now())),
   )
   checks.push(...checkReplicaSets(statuses), ...(await examineTopics(deps, members)))
+  checks.push(...checkSends(members, checks, deps.now()))
   return withNames([...checks, ...access], replicas)
 }
 

@@ -44,6 +44,7 @@ import {
   checkMembers,
   checkOrder,
   checkSettings,
+  checkSuccessor,
   checkUsers,
   usesAcl2,
 } from './set-checks.ts'
@@ -312,6 +313,7 @@ async function checkSuccessors(
   )
   if (members === null) return []
   for (const one of members) await compareOldStore(run, one, old)
+  run.checks.push(...members.flatMap((one) => checkSuccessor(one, run.now())))
   const successor = members.find(({ runtime }) => isApogee(runtime))
   if (successor === undefined) return []
   const steps = stepsWithoutMaster(successor, old.config)
@@ -354,6 +356,7 @@ async function checkStore(run: Run, store: StoreFacts, members: readonly Member[
     ),
   )
   if (isApogee(master.runtime)) return
+  checks.push(...replicas.flatMap((one) => checkSuccessor(one, run.now())))
   await attempt('features', master.brokerName, async () =>
     checks.push(...checkFeatures(store, await hasLightQueues(admin, master))),
   )

@@ -1,9 +1,11 @@
 // Judges the facts about one replica set. Pure.
+
 import { shellWord } from '@apogee/base'
 import { isDlqTopic } from '@apogee/protocol'
 import { isApogee } from '../../operations/broker-identity.ts'
 import { firstNames } from '../../operations/first-names.ts'
 import { raftMembers } from '../../operations/raft-peers.ts'
+import { sendObstacleOf } from '../../operations/send-obstacles.ts'
 import { brokerTarget, type Check, ok, problem, skipped, warning } from '../doctor/check.ts'
 import { type Need, needsOf, timerCount } from '../needed-messages.ts'
 import { CATCH_UP_MS, QUIET_MS } from './collect.ts'
@@ -116,6 +118,19 @@ export function checkMembers(master: Member, members: readonly Member[]): Check[
   const text =
     'is a SYNC_MASTER with one slave: sends may not return SEND_OK while that is replaced'
   return [warning('replication', name, text, 'add a second slave if producers cannot accept this')]
+}
+
+/** Reports an Apogee replica that would reject sends once it has replaced Apache's master. */
+export function checkSuccessor(replica: Member, nowMs: number): Check[] {
+  if (replica.brokerId === 0 || !isApogee(replica.runtime)) return []
+  const obstacle = sendObstacleOf(replica, { config: replica.config, nowMs })
+  if (obstacle === null) return []
+  const text = `would reject sends as the master, because ${obstacle.reason}`
+  const target = brokerTarget(replica)
+  // A copy of a drained master's file has brokerPermission=4, and the promotion restarts the broker.
+  return obstacle.kind === 'setting'
+    ? [warning('replication', target, text, 'change that setting when you promote it')]
+    : [problem('replication', target, text, 'free disk space, or repair its disk')]
 }
 
 export function checkCaughtUp(replica: Member, missing: readonly string[]): Check {

@@ -9,7 +9,7 @@ import { firstNames } from '../first-names.ts'
 import { ROSTER_REQUEST } from '../missing-brokers.ts'
 import { raftMembers } from '../raft-peers.ts'
 import { replicaStatuses } from '../replica-status.ts'
-import { brokerPermissions, configAt } from '../server-config.ts'
+import { readSendFacts, sendObstacleOf } from '../send-obstacles.ts'
 import { brokerStopRisks, type Replica, type StopRisk } from './stop-risks.ts'
 
 export interface StopCheck {
@@ -73,38 +73,30 @@ export class MaintenanceOperations {
 
   private async checkBroker(server: string): Promise<Omit<StopCheck, 'canStop'>> {
     const { results } = await this.cluster.withRuntimes(await this.cluster.brokers())
-    const masters = results.filter(({ brokerId, runtime }) => brokerId === 0 && runtime !== null)
-    const statuses = replicaStatuses(results, await brokerPermissions(this.transport, masters))
-    const all = statuses.map((status, at) => ({ ...results[at]!, ...status }))
+    const facts = await readSendFacts(this.transport, results)
+    const all = replicaStatuses(results, facts).map((status, at) => ({
+      ...results[at]!,
+      ...status,
+      obstacle: sendObstacleOf(results[at]!, facts.get(status.address)),
+    }))
     const { brokerName, clusterName, name } = findServer(all, server)
     const replicas = all.filter((one) => one.brokerName === brokerName)
-    const hasOtherMaster = all.some(
+    const otherMasters = all.filter(
       (one) =>
-        one.clusterName === clusterName &&
-        one.brokerName !== brokerName &&
-        one.serves.includes('write'),
+        one.clusterName === clusterName && one.brokerName !== brokerName && one.brokerId === 0,
     )
-    const requiredCopies = await this.requiredCopies(replicas)
+    const master = replicas.find(({ brokerId }) => brokerId === 0)
+    const requiredCopies = requiredCopiesOf(facts.get(master?.address ?? '')?.config)
     return {
       server: name,
-      risks: brokerStopRisks({ name, replicas, hasOtherMaster, requiredCopies }),
+      risks: brokerStopRisks({ name, replicas, otherMasters, requiredCopies }),
     }
   }
+}
 
-  private async requiredCopies(replicas: readonly Replica[]): Promise<number | null> {
-    const masters = replicas.filter(({ brokerId, isUp }) => brokerId === 0 && isUp)
-    const [config] = (
-      await tryEach(
-        masters,
-        ({ name }) => name,
-        ({ address }) => configAt(this.transport, address),
-      )
-    ).results
-    if (config === undefined) return null
-    return config.get('brokerRole') === 'SYNC_MASTER'
-      ? Number(config.get('inSyncReplicas') ?? 2)
-      : 1
-  }
+function requiredCopiesOf(config: ReadonlyMap<string, string> | undefined): number | null {
+  if (config === undefined) return null
+  return config.get('brokerRole') === 'SYNC_MASTER' ? Number(config.get('inSyncReplicas') ?? 2) : 1
 }
 
 /** Witnesses and members that are down are not registered, so they are found in the membership of their group. */

@@ -1,8 +1,10 @@
 // Decides what the stop of one broker or witness puts at risk. A replica counts only with evidence that it is healthy.
+
 import { brokerLabel } from '@apogee/base'
 import { raftProblems, runningMembers } from '../raft-operations.ts'
 import { raftCuts, raftMembers, witnessStates } from '../raft-peers.ts'
 import type { ReplicaStatus } from '../replica-status.ts'
+import { hindersTakeOver, obstaclesText, type SendObstacle } from '../send-obstacles.ts'
 import { isStandby, siteOf } from '../standby/site-status.ts'
 import type { BrokerStatus } from '../where.ts'
 
@@ -24,14 +26,14 @@ export interface StopRisk {
   readonly message: string
 }
 
-export type Replica = ReplicaStatus & BrokerStatus
+export type Replica = ReplicaStatus & BrokerStatus & { readonly obstacle: SendObstacle | null }
 
 export interface StopFacts {
   /** The name of the server to stop. A witness or a member that is down is not in `replicas`. */
   readonly name: string
   /** The registered brokers with its brokerName. */
   readonly replicas: readonly Replica[]
-  readonly hasOtherMaster: boolean
+  readonly otherMasters: readonly Replica[]
   /** The copies that a synchronous master needs for SEND_OK; null if unknown. */
   readonly requiredCopies: number | null
 }
@@ -55,8 +57,8 @@ export function brokerStopRisks(facts: StopFacts): StopRisk[] {
   return risks
 }
 
-function isCurrent({ inSync, isUp, lagBytes, problem, state }: Replica): boolean {
-  if (!isUp || problem !== null || lagBytes === null) return false
+function isCurrent({ inSync, isUp, lagBytes, obstacle, problem, state }: Replica): boolean {
+  if (!isUp || problem !== null || obstacle?.kind === 'disk' || lagBytes === null) return false
   // Apache's brokers report only their offsets.
   if (inSync === null || state === null) return lagBytes === 0
   return inSync && state === 'following' && lagBytes <= BEHIND_BYTES_MAX
@@ -64,23 +66,22 @@ function isCurrent({ inSync, isUp, lagBytes, problem, state }: Replica): boolean
 
 function standbyRisks(target: Replica, replicas: readonly Replica[]): StopRisk[] {
   const own = siteOf(target.runtime)
-  const canReplace = ({ runtime }: Replica): boolean => {
+  const canReplace = ({ obstacle, runtime }: Replica): boolean => {
     const site = siteOf(runtime)
-    if (!site?.canBePromoted) return false
+    if (!site?.canBePromoted || hindersTakeOver(obstacle, target.obstacle)) return false
+    // What the stopping standby lacks too, such as a quorum or its primary, is no reason to keep it.
+    const isShared = (code: string): boolean =>
+      own?.notReady?.some((one) => one.code === code) === true
+    if (site.notReady?.some(({ code }) => !isShared(code))) return false
     if (own === null) return site.source !== null
     return site.logEnd >= own.logEnd - (site.source === null ? 0 : BEHIND_BYTES_MAX)
   }
   if (replicas.some((one) => one !== target && canReplace(one))) return []
-  const message = `no other standby of ${target.brokerName} is up to date and can be promoted`
+  const message = `no other standby of ${target.brokerName} is up to date and ready to take over`
   return [{ risk: 'only-standby', message }]
 }
 
-function masterSlaveRisks({
-  hasOtherMaster,
-  name,
-  replicas,
-  requiredCopies,
-}: StopFacts): StopRisk[] {
+function masterSlaveRisks({ name, otherMasters, replicas, requiredCopies }: StopFacts): StopRisk[] {
   const { brokerName } = replicas[0]!
   const master = replicas.find(({ brokerId }) => brokerId === 0)
   if (master === undefined) {
@@ -93,8 +94,10 @@ function masterSlaveRisks({
   const risks: StopRisk[] = []
   if (master.name === name) {
     if (slaves.length === 0) risks.push(lastCopy(brokerName))
-    if (!hasOtherMaster)
-      risks.push({ risk: 'last-master', message: 'no other master of the cluster accepts sends' })
+    if (otherMasters.every(({ obstacle }) => obstacle !== null)) {
+      const message = `no other master of the cluster accepts sends${obstaclesText(otherMasters)}`
+      risks.push({ risk: 'last-master', message })
+    }
   } else if (requiredCopies === null) {
     risks.push({ risk: 'unknown', message: `the settings of ${master.name} could not be read` })
   } else if (slaves.length + 1 < requiredCopies) {
@@ -143,6 +146,12 @@ function raftRisks({ name, replicas }: StopFacts): StopRisk[] {
     risks.push({ risk: 'quorum', message: `the next election may fail: ${links.join(', ')}` })
   }
   if (healthy.every((id) => witnessStates(runtime).has(id))) risks.push(lastCopy(brokerName))
+  const successors = replicas.filter((one) => healthy.some((id) => nameOf(id) === one.name))
+  const isHindered = ({ obstacle }: Replica): boolean => hindersTakeOver(obstacle, leader.obstacle)
+  if (leader.name === name && successors.length > 0 && successors.every(isHindered)) {
+    const message = `no other member of ${brokerName} would accept sends${obstaclesText(successors)}`
+    risks.push({ risk: 'last-master', message })
+  }
   if (runtime.get('raftGoal'))
     risks.push({
       risk: 'change-in-progress',

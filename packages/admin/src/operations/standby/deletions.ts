@@ -133,5 +133,5 @@ function topicsDeletedBy(record: FoundMessage): string[] {
   if (record.topic !== RAFT_CONTROL_TOPIC && record.topic !== SystemTopic.GROUP_FENCE) return []
   const text = Buffer.from(record.body).toString()
   const list = /^(?:topics-gone\n|\{"kind":"delete-topics","topics":)\["(.*?)"\]/.exec(text)
-  return list?.[1]!.split('","') ?? []
+  return list?.[1]?.split('","') ?? []
 }

@@ -326,10 +326,13 @@ function startedText(
   status: ClusterStatus,
 ): string {
   const { address, label, node } = started
-  const canWrite = (one: NodeProcess): boolean =>
-    status.nodes.some(({ node: named, serves }) => named === one.name && serves.includes('write'))
+  const isRouted = (one: NodeProcess): boolean =>
+    status.nodes.some(
+      ({ node: named, role, serves }) =>
+        named === one.name && role !== 'SLAVE' && serves.length > 0,
+    )
   const isMaster = node.kind === 'broker' && node.brokerRole.endsWith('_MASTER')
-  const rival = isMaster && !canWrite(started) ? kin.find(canWrite) : undefined
+  const rival = isMaster && !isRouted(started) ? kin.find(isRouted) : undefined
   if (rival === undefined) return `${label} serves at ${address}`
   return `${label} is running at ${address}, but accepts no messages: ${rival.label} is the master now`
 }

@@ -6,7 +6,9 @@ import {
   type RaftRole,
   type Row,
   raftRoleOf,
+  sendObstacleOf,
   siteOf,
+  storesSends,
   type TableOutput,
   witnessStates,
 } from '@apogee/admin'
@@ -232,7 +234,9 @@ function masterOf({ brokerName }: BrokerFolder, known: Known): NodeProcess | und
  */
 function serves(one: NodeProcess, node: BrokerFolder, known: Known): NodeStatus['serves'] {
   if (!isRegistered(one, known)) return []
-  if (isLeader(node, known.said.get(one.name) ?? null)) return ['write', 'read']
+  const said = known.said.get(one.name)!
+  if (isLeader(node, said))
+    return storesSends(sendObstacleOf({ ...said, brokerId: 0 })) ? ['write', 'read'] : ['read']
   const master = masterOf(node, known)
   return master !== undefined && isRegistered(master, known) ? [] : ['read']
 }

@@ -25,6 +25,7 @@ import { nodeOptions } from './node-options.ts'
 import { PeerEdits } from './peer-edits.ts'
 import { RaftPeers } from './raft-peers.ts'
 import type { RaftTables } from './raft-tables.ts'
+import { ReadOnlyMember } from './read-only-member.ts'
 
 /** How long a stopping leader waits for another node to take over. */
 const TRANSFER_MS = 1000
@@ -93,6 +94,7 @@ export class RaftMember {
     this.deps = deps
     this.tables = deps.tables
     this.bootstraps = values.dLegerBootstrap
+    const readOnly = new ReadOnlyMember({ ...deps, clock: env.clock, config })
     this.node = new RaftNode(nodeOptions(values, deps), {
       env,
       log,
@@ -114,6 +116,7 @@ export class RaftMember {
         }),
       reseed: (isApart) => void this.reseedBehind(isApart),
       failed: deps.failed,
+      defers: () => readOnly.deferral(this.node.leaderAddress),
       beforeTransfer: () => this.flushBeforeTransfer(),
       committedIn: (tookMs) => this.commits.add(tookMs),
     })

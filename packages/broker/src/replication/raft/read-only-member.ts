@@ -1,0 +1,46 @@
+import { KVTable, RequestCode, SEND_OBSTACLE_KEY } from '@apogee/protocol'
+import type { RemotingClient } from '@apogee/remoting'
+import { query } from '../../peers/queries.ts'
+import { type SendObstacleDeps, sendObstacle } from '../../send/send-obstacle.ts'
+
+const ASK_MS = 1000
+const TIMEOUT_MS = 3000
+
+/**
+ * Keeps a follower whose settings reject sends from taking over. A group that is drained on purpose must still transfer its
+ * leadership, so this does not apply while the leader's settings reject sends too.
+ */
+export class ReadOnlyMember {
+  private readonly deps: SendObstacleDeps & { replicas: Pick<RemotingClient, 'invoke'> }
+  private isLeaderReadOnly = false
+  private askAtMs = 0
+
+  constructor(deps: ReadOnlyMember['deps']) {
+    this.deps = deps
+  }
+
+  /** Returns why this follower leaves the leadership to others; null if it does not. */
+  deferral(leaderAddress: string | null): string | null {
+    const obstacle = sendObstacle(this.deps)
+    if (obstacle?.kind !== 'setting') {
+      this.isLeaderReadOnly = false
+      return null
+    }
+    if (leaderAddress !== null && this.deps.clock.monotonicMs() >= this.askAtMs)
+      void this.ask(leaderAddress)
+    return this.isLeaderReadOnly
+      ? null
+      : `this member would reject sends, because ${obstacle.reason}`
+  }
+
+  private async ask(address: string): Promise<void> {
+    const { clock, replicas } = this.deps
+    this.askAtMs = Number.POSITIVE_INFINITY
+    const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
+    const info = await query(replicas, address, request, KVTable, TIMEOUT_MS)
+    this.askAtMs = clock.monotonicMs() + ASK_MS
+    // A leader of an earlier version does not tell, and its group behaves as before.
+    if (info !== null)
+      this.isLeaderReadOnly = info.table.get(SEND_OBSTACLE_KEY)?.startsWith('setting') ?? true
+  }
+}
