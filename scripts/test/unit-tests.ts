@@ -32,7 +32,7 @@ const SLOW = [
   'packages/proxy/src/relay/store-hosts.test.ts',
   // Single files that need more than about a second of CPU time.
   'packages/access/src/{user-conflicts,table/user-table}.test.ts',
-  'packages/admin/src/operations/{history-operations,table-pages}.test.ts',
+  'packages/admin/src/operations/{history-operations,send-obstacles,table-pages}.test.ts',
   'packages/broker/src/{broker-file-sizes,referenced-files,reserved-room,stalled-disk}.test.ts',
   'packages/broker/src/bounded-work.test.ts',
   'packages/broker/src/delivery/decode-guard.test.ts',

@@ -76,6 +76,7 @@ import {
   skipAccumulatedMessage,
 } from './offset/reset-offset.ts'
 import { reportingCommand } from './partial-output.ts'
+import { siteAwareCommand } from './standby/site-aware.ts'
 import { standbyForget, standbyStatus, standbySwitch } from './standby/site-commands.ts'
 import { standbyUndo } from './standby/undo-command.ts'
 import { standbyResend, standbyUnreplicated } from './standby/unreplicated-commands.ts'
@@ -210,4 +211,4 @@ export const adminCommands: readonly AdminCommand[] = [
   updateAcl,
   deleteAcl,
   copyAcl,
-].map(reportingCommand)
+].map((one) => siteAwareCommand(reportingCommand(one)))

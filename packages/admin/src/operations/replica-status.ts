@@ -1,6 +1,6 @@
 import { isReadable } from '@apogee/protocol'
 import { type BrokerIdentity, brokerIdentity } from './broker-identity.ts'
-import { type SendFacts, sendObstacleOf, storesSends } from './send-obstacles.ts'
+import { type SendFacts, sendObstacleOf } from './send-obstacles.ts'
 import { isStandby } from './standby/site-status.ts'
 import type { BrokerStatus } from './where.ts'
 
@@ -55,7 +55,7 @@ export function replicaStatuses(
     const own = facts.get(broker.address)
     const isPermitted = (service: Served): boolean =>
       service === 'write'
-        ? storesSends(sendObstacleOf(broker, own))
+        ? sendObstacleOf(broker, own) === null
         : isReadable(Number(own?.config?.get('brokerPermission') ?? 6))
     return {
       clusterName: broker.clusterName,

@@ -1,14 +1,21 @@
-import { ApogeeRequestCode, ClusterInfo, ResponseCode, RetirementStage } from '@apogee/protocol'
+import { shellWord } from '@apogee/base'
+import { ApogeeRequestCode, RetirementStage } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
-import { askEach, orNull, type Problem, problemOf } from './answers.ts'
+import type { AdminTransport } from '../transport/admin-transport.ts'
+import { type Problem, problemOf, tryEach } from './answers.ts'
 import { type BacklogDeps, type BrokerBacklog, backlogOf, lossWarnings } from './broker-backlog.ts'
-import { ROSTER_REQUEST } from './missing-brokers.ts'
-import { requirePrimary } from './standby/site-status.ts'
+import { ClusterOperations } from './cluster-operations.ts'
+import { changeRoster, type NameRoster, readRoster } from './name-roster.ts'
+import { obstaclesText, withSendObstacles } from './send-obstacles.ts'
+import { atSite, findOtherSite, type OtherSite } from './standby/other-site.ts'
+import { isStandby, requirePrimary } from './standby/site-status.ts'
 import { wait } from './wait.ts'
 
 /** Clients refresh their routes every 30 s. */
 const ROUTE_REFRESH_MS = 35_000
 const POLL_MS = 3000
+/** Another site or master that is down must not delay the command for long. */
+const BRIEF_TIMEOUT_MS = 2000
 
 export interface RetireOptions {
   /** Retires a broker even if it is down or has a backlog. */
@@ -26,6 +33,8 @@ export interface RetirementStatus {
   /** The groups and topics that would lose messages if the broker were removed now. */
   readonly warnings: readonly string[]
   readonly problems: readonly Problem[]
+  /** Set by `retire` if the cluster has another site. */
+  readonly hasOtherSite?: true
 }
 
 /** Removes a master and its replicas from the cluster. A running Apache broker causes ADMIN_NOT_SUPPORTED. */
@@ -38,47 +47,69 @@ export class RetirementOperations {
 
   /** Returns what a broker has yet to deliver. Rejects with ADMIN_BROKER_NOT_FOUND for an unknown name. */
   async status(name: string): Promise<RetirementStatus> {
-    const { transport } = this.deps
-    const { problems, results } = await askEach(await transport.allNamesrvs(), String, (address) =>
-      transport.callBody(address, ROSTER_REQUEST, ClusterInfo),
-    )
-    const ids = results.flatMap((view) => [
-      ...(view.brokerAddrTable.get(name)?.brokerAddrs.keys() ?? []),
-    ])
-    requirePrimary(ids.map((brokerId) => ({ brokerId })))
-    const isRetired = results.some((view) => view.knownBrokers?.get(name)?.isRetired)
-    const isKnown = results.some((view) => (view.knownBrokers ?? view.absentBrokers)?.has(name))
-    const isUp = results.some((view) => view.brokerAddrTable.get(name)?.brokerAddrs.has(0))
-    if (isKnown && !isUp) return { isRetired, backlog: null, warnings: [], problems }
+    const here = await readRoster(this.deps.transport, name)
+    const { ids, problems, views } = here
+    const isRetired = here.isRetired || (await this.primaryRoster(name, here))?.isRetired === true
+    if (!isRetired) requirePrimary(ids.map((brokerId) => ({ brokerId })))
+    const isKnown = views.some((view) => (view.knownBrokers ?? view.absentBrokers)?.has(name))
+    if (isKnown && !ids.includes(0)) return { isRetired, backlog: null, warnings: [], problems }
     const { backlog, ...groups } = await backlogOf(this.deps, name)
-    return { isRetired, backlog, warnings: await lossWarnings(this.deps, name, groups), problems }
+    const [warnings, last] = await Promise.all([
+      lossWarnings(this.deps, name, groups),
+      this.lastWritable(name, here),
+    ])
+    return {
+      isRetired,
+      backlog,
+      warnings: last === null ? warnings : [`${last}.`, ...warnings],
+      problems,
+    }
   }
 
   /**
-   * Makes a broker read-only, waits for its backlog, and tells the NameServers to stop expecting it. After a timeout
-   * (`isRetired` is false) or an abort, it stays read-only: call this again, or `cancel`.
+   * Makes a broker read-only, waits for its backlog, and tells the NameServers of both sites to stop expecting it. After a
+   * timeout (`isRetired` is false) or an abort, it stays read-only: call this again, or `cancel`. Rejects with ADMIN_REFUSED
+   * if the cluster has other masters, but only this one accepts sends.
    */
   async retire(name: string, options: RetireOptions = {}): Promise<RetirementStatus> {
+    const { transport } = this.deps
     const { backlog, isRetired } = await this.status(name)
     if (backlog === null && !isRetired && options.acceptsLoss !== true) {
       const message = `${name} has no master: start it, or abandon its messages with --accept-loss`
       throw new AdminError(AdminErrorCode.REFUSED, message)
     }
+    const last = await this.lastWritable(name, await readRoster(transport, name))
+    if (last !== null) {
+      const hint = `repair another master, or run \`apogee broker drain ${shellWord(name)}\` first to stop all sends on purpose`
+      throw new AdminError(AdminErrorCode.REFUSED, last, { hint })
+    }
     const isDone = backlog === null || (await this.drain(name, options))
-    const status = await this.status(name)
-    const problems = isDone ? await this.forget(name, false) : status.problems
-    return { ...status, isRetired: isDone, problems }
+    const [status, other] = await Promise.all([this.status(name), findOtherSite(transport)])
+    if (!isDone) return { ...status, isRetired: false }
+    const problems = await changeRoster(transport, name)
+    if (other === null) return { ...status, isRetired: true, problems }
+    const missed = await this.tellOtherSite(other, name, false)
+    return { ...status, isRetired: true, problems: [...problems, ...missed], hasOtherSite: true }
   }
 
-  /** Makes a retiring or retired broker writable, so that the NameServers expect it again. */
-  cancel(name: string): Promise<void> {
-    return this.setStage(name, RetirementStage.NONE)
+  /** Makes a retiring or retired broker writable, so that the NameServers of both sites expect it again. */
+  async cancel(name: string): Promise<{ readonly problems: readonly Problem[] }> {
+    const { transport } = this.deps
+    const here = await readRoster(transport, name)
+    // A standby site only catches up with a cancellation that it has missed.
+    if (here.isRetired && (await this.primaryRoster(name, here))?.isRetired === false)
+      return { problems: await changeRoster(transport, name, { isCancelled: true }) }
+    const [other] = await Promise.all([
+      findOtherSite(transport),
+      this.setStage(name, RetirementStage.NONE),
+    ])
+    return { problems: other === null ? [] : await this.tellOtherSite(other, name, true) }
   }
 
   /** Stops expecting the slaves of a master that are not registered now. */
   async forgetSlaves(name: string): Promise<{ readonly problems: readonly Problem[] }> {
     await this.deps.cluster.master(name)
-    return { problems: await this.forget(name, true) }
+    return { problems: await changeRoster(this.deps.transport, name, { onlySlaves: true }) }
   }
 
   private async drain(name: string, options: RetireOptions): Promise<boolean> {
@@ -112,14 +143,64 @@ export class RetirementOperations {
     await this.deps.transport.call(master!.address, { ...request, values: { stage } })
   }
 
-  private async forget(brokerName: string, onlySlaves: boolean): Promise<readonly Problem[]> {
-    const { transport } = this.deps
-    const header = { brokerName: 'string', onlySlaves: 'boolean' } as const
-    const values = { brokerName, onlySlaves }
-    const request = { code: ApogeeRequestCode.FORGET_BROKER, header, values }
-    const { problems } = await askEach(await transport.allNamesrvs(), String, (address) =>
-      orNull(transport.call(address, request), ResponseCode.REQUEST_CODE_NOT_SUPPORTED),
+  /** Returns why the cluster would accept no sends without this master, if it has others; otherwise null. */
+  private async lastWritable(name: string, { views }: NameRoster): Promise<string | null> {
+    const known = new Map(views.flatMap(({ knownBrokers }) => [...(knownBrokers ?? [])]))
+    const registered = await this.deps.cluster.brokers()
+    const own = registered.find(({ brokerId, brokerName }) => brokerName === name && brokerId === 0)
+    const all = [...registered, ...[...known].map(([brokerName, one]) => ({ ...one, brokerName }))]
+    const names = all.flatMap(({ brokerName, clusterName }) =>
+      clusterName === own?.clusterName && !known.get(brokerName)?.isRetired ? brokerName : [],
     )
-    return problems
+    if (names.every((one) => one === name)) return null
+    const brief = this.brief(this.deps.transport)
+    const { results } = await new ClusterOperations(brief).withRuntimes(
+      registered.filter(({ brokerId, brokerName }) => brokerId === 0 && names.includes(brokerName)),
+    )
+    const masters = await withSendObstacles(
+      brief,
+      results.map((one) => ({ ...one, name: one.brokerName })),
+    )
+    const accepting = masters.filter(({ obstacle }) => obstacle === null)
+    if (accepting.length !== 1 || accepting[0]!.name !== name) return null
+    return `no other master than ${name} accepts sends${obstaclesText(masters)}`
+  }
+
+  /** At a standby site, returns what the primary site knows about the name. Null elsewhere, and if that site is down. */
+  private async primaryRoster(name: string, { ids }: NameRoster): Promise<NameRoster | null> {
+    if (!ids.every((brokerId) => isStandby({ brokerId }))) return null
+    const other = await findOtherSite(this.deps.transport)
+    if (other === null || (ids.length === 0 && other.ownRole !== 'standby')) return null
+    const transport = this.brief(this.deps.transport.forNameServers(other.nameservers))
+    return (await tryEach([name], String, () => readRoster(transport, name))).results[0] ?? null
+  }
+
+  /** Resolves to a problem with the command that remains, if a NameServer of that site has failed. */
+  private async tellOtherSite(
+    { nameservers }: OtherSite,
+    name: string,
+    isCancelled: boolean,
+  ): Promise<Problem[]> {
+    const transport = this.brief(this.deps.transport.forNameServers(nameservers))
+    const { problems, results } = await tryEach([nameservers.join(';')], String, async () => {
+      const there = await readRoster(transport, name)
+      // A master there serves the name. An earlier NameServer would take a cancellation for a retirement.
+      const isLeft = there.ids.includes(0) || (isCancelled && !there.isRetired)
+      return isLeft ? there.problems : await changeRoster(transport, name, { isCancelled })
+    })
+    const command = atSite(
+      `broker retire ${shellWord(name)}${isCancelled ? ' --cancel' : ''}`,
+      nameservers,
+    )
+    return [...problems, ...results.flat()].map((problem) => ({
+      ...problem,
+      message: `the other site was not told (${problem.message}): run ${command} when it is reachable`,
+    }))
+  }
+
+  private brief(transport: AdminTransport): AdminTransport {
+    const brief = transport.sparing(BRIEF_TIMEOUT_MS)
+    brief.scope = null
+    return brief
   }
 }

@@ -137,7 +137,8 @@ test("Apache's brokers are judged by their disk usage and settings", () => {
   equal(kindOf({ commitLogDiskRatio: '0.91' }, { diskSpaceWarningLevelRatio: '95' }), undefined)
   equal(kindOf({}, { brokerPermission: '4' }), 'setting')
   equal(kindOf({ startAcceptSendRequestTimeStamp: '1001' }), 'setting')
-  equal(kindOf({ inSyncReplicas: '1' }, { brokerRole: 'SYNC_MASTER' }), 'unreplicated')
+  const sync = { brokerRole: 'SYNC_MASTER', minInSyncReplicas: '2' }
+  equal(kindOf({ inSyncReplicas: '1' }, sync), 'replicas')
 })
 
 test('a migration is blocked by a successor with a full disk, but not by a read-only one', async () => {

@@ -18,11 +18,8 @@ import { siteOf } from './standby/site-status.ts'
 import type { BrokerStatus } from './where.ts'
 
 export interface SendObstacle {
-  /**
-   * `disk` and `setting` are a broker's own, so they also say whether a replica could take over. With `unreplicated`, a
-   * master stores messages, but does not return SEND_OK.
-   */
-  readonly kind: 'down' | 'disk' | 'setting' | 'switch' | 'replicas' | 'route' | 'unreplicated'
+  /** `disk` and `setting` are a broker's own, so they also say whether a replica could take over. */
+  readonly kind: 'down' | 'disk' | 'setting' | 'switch' | 'replicas' | 'route'
   /** Continues "because". */
   readonly reason: string
 }
@@ -88,11 +85,6 @@ export function isDiskProblem(problem: string | null | undefined): problem is st
   return problem?.startsWith('REPLICA_DISK_') === true
 }
 
-/** Whether a master with this obstacle still stores the messages of producers. */
-export function storesSends(obstacle: SendObstacle | null): boolean {
-  return obstacle === null || obstacle.kind === 'unreplicated'
-}
-
 /** Whether a replica is a worse leader than the current one. A Raft group that is read-only on purpose may change leaders. */
 export function hindersTakeOver(
   replica: SendObstacle | null,
@@ -143,10 +135,11 @@ function ofMaster(
     return { kind: 'route', reason: 'it is being retired' }
   if (isUnrouted) return { kind: 'route', reason: 'its routes are read-only, as after a drain' }
   const inSync = runtimeNumber(runtime, 'inSyncReplicas') ?? Number.POSITIVE_INFINITY
-  const needed = Number(config?.get('inSyncReplicas') ?? 2)
-  const isSync = config?.get('brokerRole') === 'SYNC_MASTER' && !runtime.has('raftRole')
+  const needed = Number(config?.get('minInSyncReplicas') ?? 1)
+  // For earlier versions. With fewer than inSyncReplicas, a master still stores messages.
+  const isSync = refusal === undefined && config?.get('brokerRole') === 'SYNC_MASTER'
   if (!isSync || inSync >= needed) return null
-  return { kind: 'unreplicated', reason: `it has ${inSync} of ${needed} in-sync copies` }
+  return { kind: 'replicas', reason: `it has ${inSync} of minInSyncReplicas=${needed}` }
 }
 
 /** Every broker registers this topic as writable, so its route shows what has been taken away. */

@@ -16,8 +16,9 @@ export class TwoSites extends AdminWorld {
   static async open(
     topology: 'raft' | 'masters',
     values: Partial<BrokerConfigValues> = {},
+    options: ConstructorParameters<typeof AdminWorld>[3] = {},
   ): Promise<TwoSites> {
-    const world = new TwoSites(89, { haAllowedPeers: '10.0.0.0/16', ...values })
+    const world = new TwoSites(89, { haAllowedPeers: '10.0.0.0/16', ...values }, [NAMESRV], options)
     await world.startNameServers('10.0.1.1', '10.0.1.2')
     const names =
       topology === 'raft' ? ['broker-1', 'broker-1', 'broker-1'] : ['broker-1', 'broker-2']

@@ -1,4 +1,7 @@
-import { deepEqual, equal, rejects } from 'node:assert/strict'
+import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Broker } from '@apogee/broker'
 // Loading a command later would block the event loop for long enough to depose a Raft leader.
@@ -13,7 +16,7 @@ import { startCluster } from './start-cluster.ts'
 
 const PATIENT = { timeoutMs: 60_000 }
 
-async function run(site: Cluster, line: string, expected = 0): Promise<void> {
+async function run(site: Cluster, line: string, expected = 0): Promise<string> {
   const { accessKey, secretKey } = site.credentials()
   const environment = {
     NAMESRV_ADDR: site.nameservers.join(';'),
@@ -22,6 +25,7 @@ async function run(site: Cluster, line: string, expected = 0): Promise<void> {
   }
   const { code, err, out } = await runCli(line.split(' '), { environment })
   equal(code, expected, `${line}\n${out}${err}`)
+  return err
 }
 
 for (const mode of ['raft', 'sync-replica'] as const) {
@@ -39,6 +43,11 @@ for (const mode of ['raft', 'sync-replica'] as const) {
     await run(first, 'send orders one')
     await first.inSync(PATIENT)
     await run(second, 'doctor')
+    const refusal = await run(second, 'send orders lost --timeout 1s', 1)
+    ok(
+      refusal.includes('this is a standby site') && refusal.includes(first.nameservers[0]!),
+      refusal,
+    )
     await second.kill()
     await run(first, 'send orders unreplicated')
     await first.kill()
@@ -62,6 +71,16 @@ for (const mode of ['raft', 'sync-replica'] as const) {
     deepEqual(addresses(), before)
   })
 }
+
+test('a restore names the standby site of the broker that was backed up', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'apogee-standby-'))
+  t.after(() => rmSync(folder, { recursive: true }))
+  await using first = await startCluster({ standby: true, topics: { orders: 1 }, users: {} })
+  await first.inSync(PATIENT)
+  await run(first, `backup -b broker-a --to ${folder}/backup`)
+  const advice = await run(first, `restore ${folder}/backup --store ${folder}/store`)
+  ok(advice.includes(`standby switch --accept-loss -n ${first.standby!.nameservers[0]}`), advice)
+})
 
 test('a standby requires real time', async () => {
   await rejects(startCluster({ standby: true, time: 'virtual' }), {

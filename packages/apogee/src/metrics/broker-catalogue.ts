@@ -15,7 +15,7 @@ const STATE: MetricSection = {
       apogee_broker_is_master:
         '1 if the broker is the active master, otherwise 0. It is 0 on a replaced master and on a Raft leader that has lost its quorum.',
       apogee_broker_accepts_sends:
-        '1 if the broker accepts sends, otherwise 0. It must be the master, have enough replicas and write permission, and not be draining, and its disk must be neither full nor overloaded.',
+        '1 if the broker accepts sends, otherwise 0. It must be the master, have enough replicas and write permission, and not be draining or switching sites, and its disk must not be full, failing or overloaded.',
       apogee_nameservers_configured: 'Configured NameServers, after DNS resolution.',
       apogee_nameservers_registered: 'NameServers that the broker is registered with.',
       rocketmq_broker_permission:

@@ -38,6 +38,7 @@ const POLL_MS = 2
 export type QueueRow = readonly [topic: string, queueId: number, nextOffset: number]
 
 export interface SnapshotDeps extends MetadataOwners {
+  siteFile: { readonly state: { readonly otherSites: readonly string[] } }
   config: BrokerConfig
   store: MessageStore
   ha: HaServices
@@ -106,6 +107,7 @@ function originOf(deps: SnapshotDeps): BackupOrigin {
     topics: topics.size,
     groups: groups.size,
     hasUsers: users.service !== null,
+    otherSite: deps.siteFile.state.otherSites[0],
     settings: rehearsalSettings(config.dump()),
   }
 }

@@ -16,8 +16,8 @@ export class BrokerRoster {
     this.brokers = brokers
   }
 
-  /** Records an accepted registration. A writable master ends the retirement of its name. */
-  add({ brokerName, claim, clusterName }: BrokerMember, isWritable: boolean): void {
+  /** Records an accepted registration. A broker that is in service ends the retirement of its name. */
+  add({ brokerName, claim, clusterName }: BrokerMember, isInService: boolean): void {
     const before = this.known.get(brokerName)
     const { lastMaster, members } = this.brokers.replicaSet(brokerName)!
     const replicas = Math.max(before?.replicas ?? 0, members.size)
@@ -26,7 +26,7 @@ export class BrokerRoster {
       storeId: (lastMaster?.claim ?? before ?? claim).storeId,
       replicas,
       addresses: this.addressesOf(brokerName, replicas),
-      isRetired: before?.isRetired === true && !isWritable,
+      isRetired: before?.isRetired === true && !isInService,
     }
     if (JSON.stringify(entry) === JSON.stringify(before)) return
     const absent = this.unregistered()
@@ -45,6 +45,14 @@ export class BrokerRoster {
     entry.replicas = onlySlaves ? (this.brokers.replicaSet(brokerName)?.members.size ?? 0) : 0
     entry.addresses = this.addressesOf(brokerName, entry.replicas)
     entry.isRetired ||= !onlySlaves
+  }
+
+  /** Undoes `retire` at a standby site, where no writable master can do so. The caller must save the roster. */
+  expectAgain(brokerName: string): void {
+    const entry = this.known.get(brokerName)
+    if (entry === undefined) return
+    entry.isRetired = false
+    entry.replicas = Math.max(1, entry.replicas)
   }
 
   /** Returns the cluster of each missing name, except for names that are known not to host `topic`. */

@@ -3,6 +3,7 @@ import {
   NO_CLAIM,
   PopTopicKind,
   popTopicKindOf,
+  STANDBY_ID_BASE,
   type StoreClaim,
   WRITES_PAUSED,
 } from '@apogee/protocol'
@@ -63,7 +64,11 @@ export function registerBroker(
   const member = memberOf(registration, previous, nowMs)
   table.brokers.put(member)
   const isWritable = registration.topics.some(({ perm }) => perm & PERM_WRITE)
-  table.roster.add(member, isWritable && brokerId === MASTER_ID)
+  // A standby is never writable. It pauses its topics unless it is retiring, and gets new ones only from a running primary.
+  const hasNewTopics =
+    previous !== null && !sameDataVersion(previous.dataVersion, registration.dataVersion)
+  const isStandbyInService = brokerId >= STANDBY_ID_BASE && isPaused && hasNewTopics
+  table.roster.add(member, isStandbyInService || (isWritable && brokerId === MASTER_ID))
   if (previous === null) table.report('broker_registered', member)
 
   const isReadOnly = brokerId !== MASTER_ID && replicaSet.enableActingMaster
@@ -182,7 +187,9 @@ function* mergeTopics(
     previous === null ||
     previous.claim.storeId !== claimIn(registration).storeId ||
     !sameDataVersion(previous.dataVersion, dataVersion)
-  if (table.options.deleteTopicWithBrokerRegistration && !hasMappings) {
+  // Tools delete a topic only from the NameServers of the primary site.
+  const isCopy = isChanged && registration.brokerId >= STANDBY_ID_BASE
+  if ((table.options.deleteTopicWithBrokerRegistration || isCopy) && !hasMappings) {
     yield* deleteMissingTopics(table, registration, () => true)
   } else if (isChanged && claimIn(registration).storeId !== null) {
     // Only Apogee's brokers have a store ID. Apache's register single topics without saying so.

@@ -115,11 +115,13 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
       code: ApogeeRequestCode.FORGET_BROKER,
       lane: 'admin',
       access: CLUSTER_UPDATE,
-      audited: auditedFields('brokerName', 'onlySlaves'),
-      header: { brokerName: 'string', onlySlaves: 'boolean' } as const,
-      async handle({ header: { brokerName, onlySlaves } }) {
-        services.routes.table.roster.retire(brokerName, onlySlaves)
-        if (!onlySlaves) services.routes.table.keyQueues.drain(brokerName)
+      audited: auditedFields('brokerName', 'onlySlaves', 'isCancelled'),
+      header: { brokerName: 'string', onlySlaves: 'boolean', isCancelled: 'boolean?' } as const,
+      async handle({ header: { brokerName, isCancelled, onlySlaves } }) {
+        const { keyQueues, roster } = services.routes.table
+        if (isCancelled) roster.expectAgain(brokerName)
+        else roster.retire(brokerName, onlySlaves)
+        if (!onlySlaves && !isCancelled) keyQueues.drain(brokerName)
         if (await services.saveRoster()) return success()
         return refuse(ResponseCode.SYSTEM_ERROR, 'the broker list could not be saved')
       },

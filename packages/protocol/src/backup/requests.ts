@@ -33,6 +33,8 @@ export interface BackupOrigin {
   readonly groups: number
   /** Whether the broker has run with access control. */
   readonly hasUsers: boolean
+  /** The NameServers of the standby site, if the broker has one. */
+  readonly otherSite?: string | undefined
   /** The settings for a rehearsal. Absent in backups of earlier versions. */
   readonly settings?: Readonly<Record<string, string>>
   /** Present if the broker runs Apache RocketMQ. */

@@ -4,6 +4,7 @@ import {
   isWriteable,
   keyQueuesAfter,
   type QueueData,
+  STANDBY_ID_BASE,
   type TopicRouteData,
 } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
@@ -24,6 +25,8 @@ export interface TopicRoute {
   readonly addresses: ReadonlyMap<string, string>
   /** The addresses of the masters only. */
   readonly masters: ReadonlyMap<string, string>
+  /** Whether only standbys have the topic. */
+  readonly isStandbySite: boolean
   /** Sorted by broker name and queue, so that every proxy finds the same queue for a message group. */
   readonly writeQueues: readonly WriteQueue[]
   /** The number of queues that own message groups, by broker name and sorted by it. It includes brokers that are down. */
@@ -101,8 +104,10 @@ export function topicRouteOf(
     .filter((it) => isReadable(it.perm) && it.readQueueNums > 0 && addresses.has(it.brokerName))
     .map((it) => it.brokerName)
   const keyQueues = keyQueuesAfter(knownKeyQueues, data)
+  const ids = data.brokerDatas.flatMap(({ brokerAddrs }) => [...brokerAddrs.keys()])
   return {
     topic,
+    isStandbySite: ids.length > 0 && ids.every((id) => id >= STANDBY_ID_BASE),
     queueDatas,
     addresses,
     masters,

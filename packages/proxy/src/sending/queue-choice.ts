@@ -78,14 +78,15 @@ function queueCount(keyQueues: TopicRoute['keyQueues']): number {
 }
 
 /** Returns the reason why a topic has no queue for a message: its permissions, or masters that are gone. */
-export function noQueue({ queueDatas, topic, writeQueues }: TopicRoute): CallError {
+export function noQueue({ isStandbySite, queueDatas, topic, writeQueues }: TopicRoute): CallError {
+  const site = isStandbySite ? ': this is a standby site; use a proxy of the primary site' : ''
   if (writeQueues.length > 0) {
     const message = `the master that stores this message group of topic ${topic} is down`
     return new BrokerUnavailable(Code.HA_NOT_AVAILABLE, message)
   }
   if (queueDatas.some(({ perm, writeQueueNums }) => isWriteable(perm) && writeQueueNums > 0)) {
-    const message = `no broker of topic ${topic} has a master at the moment`
+    const message = `no broker of topic ${topic} has a master at the moment${site}`
     return new BrokerUnavailable(Code.HA_NOT_AVAILABLE, message)
   }
-  return new CallError(Code.FORBIDDEN, `topic ${topic} has no writable queue`)
+  return new CallError(Code.FORBIDDEN, `topic ${topic} has no writable queue${site}`)
 }

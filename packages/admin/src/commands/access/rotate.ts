@@ -1,4 +1,7 @@
-import { usageError } from '../../admin-error.ts'
+import { Admin } from '../../admin.ts'
+import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
+import { tryEach } from '../../operations/answers.ts'
+import { findOtherSite } from '../../operations/standby/other-site.ts'
 import { type AdminCommand, type CommandContext, command, type DoneOutput } from '../command.ts'
 import { done } from '../shared/output.ts'
 import {
@@ -14,6 +17,10 @@ interface RotateOptions extends PasswordOptions {
   readonly user: string
   readonly finish?: boolean
 }
+
+/** The brokers of two sites call each other every second. */
+const SITE_CONTACT_MS = 10_000
+const OTHER_SITE_TIMEOUT_MS = 1500
 
 /** Codes 3004 and 3002. */
 export const accessRotate: AdminCommand = command<RotateOptions>({
@@ -40,6 +47,7 @@ export const accessRotate: AdminCommand = command<RotateOptions>({
       throw usageError('--finish cannot be used with a password')
     }
     const { user } = options
+    await requireSitesMoved(context, user)
     const { problems } = await context.admin.access.finishRotation(user)
     return done(
       `only the current password of ${user} is valid${problems.length === 0 ? '' : ', but not on every server'}`,
@@ -48,6 +56,27 @@ export const accessRotate: AdminCommand = command<RotateOptions>({
     )
   },
 })
+
+/** Refuses to end the servers' old password while a cluster with two sites uses it, because that would cut off one site. */
+async function requireSitesMoved(
+  { clock, transport }: CommandContext,
+  user: string,
+): Promise<void> {
+  const other = await findOtherSite(transport)
+  if (other === null) return
+  const { results } = await tryEach([transport.namesrvAddrs, other.nameservers], String, (site) => {
+    const brief = transport.forNameServers(site).sparing(OTHER_SITE_TIMEOUT_MS)
+    brief.scope = null
+    return new Admin(brief).access.status()
+  })
+  const servers = results.flatMap((one) => one.results)
+  const usedMs = rotationsOf(servers).find((one) => one.user === user)?.previousUsedAtMs ?? null
+  const isInner = servers.some(({ status }) => status.innerUser === user)
+  if (!isInner || usedMs === null || clock.wallMs() - usedMs >= SITE_CONTACT_MS) return
+  const message = `a server still signs with the old password of ${user}, and would be cut off`
+  const hint = `set the new one in innerClientAuthenticationCredentials at both sites, restart those servers, and repeat the command after ${SITE_CONTACT_MS / 1000} s`
+  throw new AdminError(AdminErrorCode.REFUSED, message, { hint })
+}
 
 async function begin(context: CommandContext, options: RotateOptions): Promise<DoneOutput> {
   const { user } = options

@@ -35,15 +35,15 @@ export const retireBroker: AdminCommand = command<Options>({
     slaves ? [] : remappedByBroker(admin, { brokerName }),
   async run({ admin: { retirement }, progress, signal }, options) {
     const { brokerName: broker, cancels, isDry, slaves, wait } = options
-    if (cancels) return retirement.cancel(broker).then(() => done(`${broker} is back in service`))
+    if (cancels) return done(`${broker} is back in service`, {}, await retirement.cancel(broker))
     if (slaves) return done('missing slaves retired', {}, await retirement.forgetSlaves(broker))
     const onProgress = (backlog: object): void => progress?.(`draining: ${describe(backlog)}`)
-    const { problems, warnings, ...status } = isDry
+    const { hasOtherSite, problems, warnings, ...status } = isDry
       ? await retirement.status(broker)
       : await retirement.retire(broker, { ...options, waitMs: wait * 1000, signal, onProgress })
     const output = record({ broker, ...status }, { problems, warnings })
     const note = status.isRetired
-      ? `${broker} is retired: stop any of its brokers that are still running`
+      ? `${broker} is retired: stop any of its brokers that are still running${hasOtherSite ? ', including its standby at the other site' : ''}`
       : `timed out, and ${broker} stays read-only: repeat the command, or use --cancel`
     return isDry ? output : { ...output, notes: [note], isNegative: !status.isRetired }
   },

@@ -20,6 +20,7 @@ import { tryEach } from '../../operations/answers.ts'
 import { isApogee, softwareOf } from '../../operations/broker-identity.ts'
 import { firstNames, NAMED_MAX } from '../../operations/first-names.ts'
 import { ROSTER_REQUEST } from '../../operations/missing-brokers.ts'
+import { retiredNames } from '../../operations/name-roster.ts'
 import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
 import { isStandby } from '../../operations/standby/site-status.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
@@ -118,13 +119,15 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   })
   const alike = checkVersions(new Map(versions))
   if (alike !== null) checks.push(alike)
+  const retired = retiredNames(views)
+  const inService = statuses.filter(({ brokerName }) => !retired.includes(brokerName))
   checks.push(
     ...checkReplication(
       replicas,
       members.map(({ config }) => config),
     ),
     ...checkGroups(statuses),
-    ...(await examineStandby(deps.admin.transport, statuses, deps.now())),
+    ...(await examineStandby(deps.admin.transport, inService, deps.now())),
     ...checkZones(views[0]!, members),
     ...(await examineReplicaLogs(deps.admin, members, deps.now())),
   )

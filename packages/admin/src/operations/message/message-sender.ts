@@ -18,6 +18,8 @@ import {
 import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
 import { type AdminTransport, headerOf } from '../../transport/admin-transport.ts'
 import type { QueueAt } from '../offset-operations.ts'
+import { withPrimarySite } from '../standby/other-site.ts'
+import { isStandby, STANDBY_SITE } from '../standby/site-status.ts'
 import type { TopicOperations } from '../topic/topic-operations.ts'
 
 /** A message that a tool sends. */
@@ -106,20 +108,23 @@ export class MessageSender {
    * ADMIN_QUEUE_NOT_FOUND.
    */
   async placeFor(topic: string, brokerName?: string, queueId?: number): Promise<SendPlace> {
-    const all = writablePlaces(await this.routeForSend(topic))
+    const route = await this.routeForSend(topic)
+    const all = writablePlaces(route)
     const places = all.filter((one) => brokerName === undefined || one.brokerName === brokerName)
     const fitting = places.filter((one) => queueId === undefined || one.queueId === queueId)
     const place = fitting[this.transport.clock.wallMs() % Math.max(1, fitting.length)]
     if (place !== undefined) return place
     const where = `${brokerName === undefined ? '' : ` on ${brokerName}`}`
     const which = queueId === undefined ? 'queue' : `queue ${queueId}`
-    throw noWritable(topic, `${which}${where}`)
+    throw await withPrimarySite(this.transport, noWritable(topic, `${which}${where}`, route))
   }
 
   /** Returns the queue that producers of the remoting protocol choose for a message group. Rejects like `placeFor`. */
   async placeOfGroup(topic: string, messageGroup: string): Promise<SendPlace> {
-    const places = writablePlaces(await this.routeForSend(topic))
-    if (places.length === 0) throw noWritable(topic, 'queue')
+    const route = await this.routeForSend(topic)
+    const places = writablePlaces(route)
+    if (places.length === 0)
+      throw await withPrimarySite(this.transport, noWritable(topic, 'queue', route))
     return places[Math.abs(javaHash(messageGroup) % places.length)]!
   }
 
@@ -145,8 +150,11 @@ export class MessageSender {
   }
 }
 
-function noWritable(topic: string, which: string): AdminError {
-  return new AdminError(AdminErrorCode.QUEUE_NOT_FOUND, `topic ${topic} has no writable ${which}`, {
+function noWritable(topic: string, which: string, route: TopicRouteData): AdminError {
+  const ids = route.brokerDatas.flatMap(({ brokerAddrs }) => [...brokerAddrs.keys()])
+  const isAtStandby = ids.length > 0 && ids.every((brokerId) => isStandby({ brokerId }))
+  const message = `topic ${topic} has no writable ${which}${isAtStandby ? `: ${STANDBY_SITE}` : ''}`
+  return new AdminError(AdminErrorCode.QUEUE_NOT_FOUND, message, {
     hint: `\`apogee topic route ${shellWord(topic)}\` shows its queues and their permission`,
   })
 }

@@ -21,9 +21,9 @@ import { sendAgain } from '../message/resent-place.ts'
 import { configAt } from '../server-config.ts'
 import { TopicOperations } from '../topic/topic-operations.ts'
 import type { BrokerStatus, BrokerTarget } from '../where.ts'
+import { atSite } from './other-site.ts'
 import type { SavedEntry } from './saved-log.ts'
 import { failedGroupOf } from './saved-records.ts'
-import { atSite } from './site-advice.ts'
 
 const SAME_ID_MAX = 32
 

@@ -87,6 +87,10 @@ export class SavedLog {
     )
   }
 
+  get isResolved(): boolean {
+    return this.unfinished.length === 0
+  }
+
   /** Stores on every broker that the records below `offset` need no more attention. */
   async resolveBelow(offset: number): Promise<void> {
     for (const tail of this.tails) {

@@ -10,6 +10,9 @@ import {
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { RuntimeInfo } from '../runtime-values.ts'
 
+/** In the message of every error for which `withPrimarySite` finds the primary's NameServers. */
+export const STANDBY_SITE = 'this is a standby site'
+
 /** Null for a broker that did not respond, knows no other site, or reports a status that this version cannot read. */
 export function siteOf(runtime: RuntimeInfo): SiteStatus | null {
   const text = runtime?.get(SITE_STATUS_KEY)
@@ -40,7 +43,7 @@ export function standbyOfAdvice(primaryNameServers: string): string {
 export function requirePrimary(brokers: readonly { readonly brokerId: number }[]): void {
   if (brokers.length === 0 || !brokers.every(isStandby)) return
   const hint = 'use the NameServers of the primary site, which `apogee standby status` shows'
-  throw new AdminError(AdminErrorCode.REFUSED, 'this is a standby site, which has no master', {
+  throw new AdminError(AdminErrorCode.REFUSED, `${STANDBY_SITE}, which has no master`, {
     hint,
   })
 }

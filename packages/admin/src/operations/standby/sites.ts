@@ -1,12 +1,15 @@
 // Reads the brokers of both sites. A site that is down is a result, not an error.
+
 import { ClusterInfo, type SiteStatus } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { type Answers, askEach, type Problem, tryEach } from '../answers.ts'
 import { ClusterOperations } from '../cluster-operations.ts'
 import { missing, ROSTER_REQUEST } from '../missing-brokers.ts'
+import { retiredNames } from '../name-roster.ts'
 import type { BrokerStatus, BrokerTarget } from '../where.ts'
-import { siteOf } from './site-status.ts'
+import { nameServersIn } from './other-site.ts'
+import { isStandby, siteOf } from './site-status.ts'
 
 /** Selects broker names. The default is all of them. */
 export interface SiteSelection {
@@ -23,23 +26,30 @@ export interface Site {
   readonly brokers: readonly SiteBroker[]
   /** The names that are not retired, including those that the NameServers only remember. */
   readonly names: readonly string[]
+  /** The retired names. Their brokers are in `brokers` only with `withRetired`. */
+  readonly retired: readonly string[]
   /** The brokers that did not respond or are no longer registered. */
   readonly problems: readonly Problem[]
 }
 
 /** Rejects if no NameServer responds, or if a broker refuses the caller. */
-export async function readSite(patient: AdminTransport, selection: SiteSelection): Promise<Site> {
+export async function readSite(
+  patient: AdminTransport,
+  selection: SiteSelection & { readonly withRetired?: boolean },
+): Promise<Site> {
   const transport = patient.sparing(patient.timeoutMs)
   const { results: views } = await askEach(await transport.allNamesrvs(), String, (address) =>
     transport.callBody(address, ROSTER_REQUEST, ClusterInfo),
   )
   const isSelected = (name: string, cluster: string): boolean =>
     name === (selection.brokerName ?? name) && cluster === (selection.clusterName ?? cluster)
+  const retired = retiredNames(views)
   const targets = new Map<string, BrokerTarget>()
   const replicaCounts = new Map<string, number>()
   for (const { brokerAddrTable, knownBrokers } of views) {
     for (const [brokerName, { brokerAddrs, cluster: clusterName }] of brokerAddrTable) {
       if (!isSelected(brokerName, clusterName)) continue
+      if (retired.includes(brokerName) && selection.withRetired !== true) continue
       if (knownBrokers === undefined) replicaCounts.set(brokerName, brokerAddrs.size)
       for (const [brokerId, address] of brokerAddrs)
         targets.set(address, { clusterName, brokerName, brokerId, address })
@@ -65,6 +75,7 @@ export async function readSite(patient: AdminTransport, selection: SiteSelection
     nameservers: transport.namesrvAddrs,
     brokers: results.map((one) => ({ ...one, site: siteOf(one.runtime) })),
     names: [...replicaCounts.keys()].sort(),
+    retired,
     problems: [...problems, ...unregistered],
   }
 }
@@ -73,11 +84,21 @@ export async function readSite(patient: AdminTransport, selection: SiteSelection
 export function readOtherSites(
   transport: AdminTransport,
   local: Site,
-  selection: SiteSelection,
+  selection: Parameters<typeof readSite>[1],
 ): Promise<Answers<Site>> {
   const lists = new Set(local.brokers.flatMap(({ site }) => site?.otherSites ?? []))
   return tryEach([...lists], String, (list) =>
-    readSite(transport.forNameServers(list.split(/[;\s]+/).filter(Boolean)), selection),
+    readSite(transport.forNameServers(nameServersIn(list)), selection),
+  )
+}
+
+/** Returns the names that a switch must move. One that a site has retired counts only if the other is running it as the primary. */
+export function liveNames(sites: readonly Site[]): string[] {
+  const retired = new Set(sites.flatMap((site) => site.retired))
+  const brokers = sites.flatMap((site) => site.brokers)
+  return [...new Set(sites.flatMap(({ names }) => names))].filter(
+    (name) =>
+      !retired.has(name) || brokers.some((one) => one.brokerName === name && !isStandby(one)),
   )
 }
 

@@ -4,7 +4,13 @@ import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { inParallel } from '../answers.ts'
 import { judgeOlderStandby } from './older-standby.ts'
-import { readOtherSites, readSite, type SiteBroker, type SiteSelection } from './sites.ts'
+import {
+  liveNames,
+  readOtherSites,
+  readSite,
+  type SiteBroker,
+  type SiteSelection,
+} from './sites.ts'
 
 export interface SwitchPlanOptions extends SiteSelection {
   /**
@@ -76,8 +82,8 @@ export async function planSwitch(
   const toOthers = isCutOff ? transport.sparing(LOST_SITE_TIMEOUT_MS) : transport
   const others = await readOtherSites(toOthers, local, options)
   const remote = others.results.flatMap(({ brokers }) => brokers)
-  const all = new Set([local, ...others.results].flatMap((site) => site.names))
-  const names = await inParallel([...all].sort(), (name) => {
+  const all = liveNames([local, ...others.results])
+  const names = await inParallel(all.sort(), (name) => {
     const here = local.brokers.filter(({ brokerName }) => brokerName === name)
     const there = remote.filter(({ brokerName }) => brokerName === name)
     return withReadiness(transport, planName(name, here, there, options), here, options)

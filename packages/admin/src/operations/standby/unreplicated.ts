@@ -46,10 +46,12 @@ export async function* walkUnreplicated(
   outcome: Outcome,
   options: UnreplicatedOptions,
 ): AsyncGenerator<UnreplicatedPage> {
-  const local = await readSite(transport, options)
-  if (local.names.length === 0)
+  // The messages of a retired broker go to the other masters.
+  const selection = { ...options, withRetired: true }
+  const local = await readSite(transport, selection)
+  if (local.names.length + local.brokers.length === 0)
     throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, 'no selected broker is registered')
-  const others = await readOtherSites(transport, local, options)
+  const others = await readOtherSites(transport, local, selection)
   const sites = [local, ...others.results]
   const problems = [others, ...sites].flatMap((one) => one.problems)
   if (problems.length > 0) yield { records: [], problems }
@@ -73,6 +75,7 @@ export async function* walkUnreplicated(
         one.runtime !== null &&
         (!current.includes(one) || (one.site?.role === 'standby' && one.site.source === null)),
     )
+    if (log.isResolved && sites.some(({ retired }) => retired.includes(name))) continue
     const unknown = waiting.map(({ address }) =>
       missing(address, 'is not replicating yet, so it may have further messages'),
     )

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { shellWord } from '@apogee/base'
 import { usageError } from '../../cli/cli-error.ts'
@@ -12,6 +13,7 @@ import { roleOfFile } from '../../config/file-role.ts'
 import { keepContext, nameserversOfPlace } from '../../secure/keep-context.ts'
 import { type Secured, secureFiles, secureStore } from '../../secure/secure-files.ts'
 import { readNodes, serverConfs } from '../cluster/node-folders.ts'
+import { otherSiteOfStore, REMAINDERS } from '../site-effects.ts'
 
 export interface EnableFlags extends OutputFlags {
   readonly store?: string
@@ -29,6 +31,8 @@ interface Target {
   secure(): Promise<Secured>
   /** Null when the files do not tell. */
   readonly nameservers: string | null
+  /** The NameServers of another site, which the change does not reach. */
+  readonly otherSite?: string | undefined
   /** Returns the steps by which the change takes effect. */
   steps(secured: Secured): string[]
 }
@@ -63,7 +67,12 @@ export async function enableAccess(io: CliIo, flags: EnableFlags): Promise<numbe
       message: lines.join('\n'),
       value: { user: admin.accessKey, context, isCountOnly, written },
       notes: ['', 'Next:', ...steps.map((step) => `- ${step}`)],
-      warnings: overrides(io, context),
+      warnings: [
+        ...overrides(io, context),
+        ...(target.otherSite && written.length > 0
+          ? [REMAINDERS['access enable'](target.otherSite)]
+          : []),
+      ],
     },
     flags,
   )
@@ -106,6 +115,7 @@ function storeTarget(store: string, flags: EnableFlags): Target {
   return {
     secure: () => secureStore(store, flags),
     nameservers: null,
+    otherSite: otherSiteOfStore(store),
     steps: ({ isNew }) => [
       `Start the broker, or restart it if it is running: \`apogee start${option}\``,
       ...(isNew && hadUsers
@@ -149,10 +159,19 @@ function filesTarget(files: readonly string[], flags: EnableFlags): Target {
       .find(({ key }) => key === name)
       ?.value.trim()
   const listed = files.map((path) => valueIn(path, 'namesrvAddr')).find(Boolean)
+  const otherSite = files
+    .filter((_, at) => roles[at] === 'broker')
+    .map(
+      (path) =>
+        otherSiteOfStore(valueIn(path, 'storePathRootDir') || join(homedir(), 'store')) ??
+        valueIn(path, 'standbyOf'),
+    )
+    .find(Boolean)
   const port = valueIn(files[roles.indexOf('namesrv')], 'listenPort')
   return {
     secure: () => secureFiles(files, folder, flags),
     nameservers: listed ?? (port && port !== '0' ? `127.0.0.1:${port}` : null),
+    otherSite,
     steps: (secured) => filesSteps(secured, roles.includes('namesrv')),
   }
 }

@@ -1,6 +1,13 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { type Admin, AdminError, AdminErrorCode, type Row, requirePrimary } from '@apogee/admin'
+import {
+  type Admin,
+  AdminError,
+  AdminErrorCode,
+  type Row,
+  requirePrimary,
+  withPrimarySite,
+} from '@apogee/admin'
 import { shellWord } from '@apogee/base'
 import {
   type BackupWork,
@@ -27,6 +34,7 @@ import { writeOutput } from '../../cli/output/write-output.ts'
 import { programName } from '../../cli/runnable.ts'
 import { readPointInTime, readSpan } from '../../cli/time-expression.ts'
 import { hasAccessFile } from '../../config/access-file.ts'
+import { REMAINDERS } from '../site-effects.ts'
 import { REHEARSAL_NAMESRV_PORT } from '../start/start-command.ts'
 
 export interface BackupFlags extends ConnectionFlags, OutputFlags {
@@ -68,7 +76,10 @@ export async function backup(io: CliIo, flags: BackupFlags, signal: AbortSignal)
   const haAddress = haAddressOf(flags.haAddress ?? (connection.tls === null ? undefined : 'none'))
   await using admin = connectionAdmin(connection, readSpan('--timeout', flags.timeout))
   const source = {
-    locate: () => masterAddress(admin, flags.broker),
+    locate: () =>
+      masterAddress(admin, flags.broker).catch(async (error: unknown) => {
+        throw await withPrimarySite(admin.transport, error)
+      }),
     invoke: admin.transport.invoke.bind(admin.transport),
     password: connection.credentials?.secretKey ?? null,
     apache: { net: nodeEnv().net, haAddress, slaves: () => slaveAddresses(admin, flags.broker) },
@@ -142,6 +153,8 @@ export async function restore(
     )
   }
   const isMarked = isRehearsal ?? manifest.origin.apache !== undefined
+  const { otherSite } = manifest.origin
+  if (otherSite !== undefined && !isMarked) warnings.push(REMAINDERS.restore(otherSite))
   const value = { ...summaryOf(folder, manifest), store, isRehearsal: isMarked }
   const notes = isMarked ? rehearsalSteps(io, store) : nextSteps(store, manifest)
   return await writeOutput(io, { kind: 'record', value, notes, warnings }, flags)

@@ -8,7 +8,6 @@ import {
   raftRoleOf,
   sendObstacleOf,
   siteOf,
-  storesSends,
   type TableOutput,
   witnessStates,
 } from '@apogee/admin'
@@ -236,7 +235,7 @@ function serves(one: NodeProcess, node: BrokerFolder, known: Known): NodeStatus[
   if (!isRegistered(one, known)) return []
   const said = known.said.get(one.name)!
   if (isLeader(node, said))
-    return storesSends(sendObstacleOf({ ...said, brokerId: 0 })) ? ['write', 'read'] : ['read']
+    return sendObstacleOf({ ...said, brokerId: 0 }) === null ? ['write', 'read'] : ['read']
   const master = masterOf(node, known)
   return master !== undefined && isRegistered(master, known) ? [] : ['read']
 }

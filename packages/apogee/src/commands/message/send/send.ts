@@ -97,6 +97,7 @@ class SendRun {
   /** Sends under way, oldest first. */
   private readonly underWay: UnderWay[] = []
   private failure: { readonly error: unknown } | null = null
+  private primaryHint: Promise<string | null> | null = null
   private isInputWrong = false
   private isAtEnd = false
   /** Number of the message whose sending has begun last. */
@@ -179,6 +180,12 @@ class SendRun {
       const options = sendOptionsOf(message, this.topic)
       return { result: await this.producer.send({ topic: this.topic, ...content }, options) }
     } catch (error) {
+      if (error instanceof Error && error.message.endsWith('no writable queue')) {
+        // The error of the send is reported in any case.
+        this.primaryHint ??= primaryHintOf(this.io, this.flags).catch(() => null)
+        const hint = await this.primaryHint
+        if (hint !== null) error.message += `: this is a standby site; ${hint}`
+      }
       return { error }
     }
   }
@@ -274,6 +281,14 @@ class SendRun {
     if (count === 0 && later.isAll) return { count, isAll: true, next: null }
     return { count, isAll: later.isAll, next: isPartRead ? lastNumber : lastNumber + 1 }
   }
+}
+
+/** Loads the administration only after a failure, because that takes time. */
+async function primaryHintOf(io: CliIo, flags: SendFlags): Promise<string | null> {
+  const { openAdmin } = await import('../../../cli/context/open-admin.ts')
+  const { primarySiteHint } = await import('@apogee/admin')
+  await using admin = await openAdmin(flags, io.environment)
+  return await primarySiteHint(admin.transport)
 }
 
 function interruption(signal: AbortSignal): unknown {
