@@ -21,6 +21,7 @@ import { RecordCopies } from './replication/record-copies.ts'
 import { roleOf } from './replication/roles.ts'
 import { SlaveService } from './replication/slave/slave-service.ts'
 import type { TailRecoveryResult } from './replication/tail-recovery.ts'
+import { sendObstacle } from './send/send-obstacle.ts'
 import { storeRoleOf } from './start/start-roles.ts'
 import { recoverTopics } from './topic/topic-recovery.ts'
 
@@ -90,6 +91,7 @@ function joinRaftGroup(
     base
   const { env, keepConfig, log } = deps
   const firstTerm = base.topics.dataVersion.stateVersion
+  const sending = { clock: env.clock, config, diskWatch: deps.diskWatch, store }
   const parts = {
     advertised,
     identity,
@@ -102,6 +104,7 @@ function joinRaftGroup(
     converted: base.replicaState.converted,
     trust: base.trust,
     replicas: replicasOf(base),
+    sendObstacle: () => sendObstacle(sending),
     wasStoppedCleanly: !report.crashed,
     committedAtStart: report.dispatchedThrough,
     tableDamage: tableDamageOf(base, report),

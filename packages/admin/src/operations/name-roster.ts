@@ -1,4 +1,4 @@
-// What the NameServers of one site know about the retirement of a broker name.
+// Reads and changes the retirement of a broker name at the NameServers of one site.
 import { ApogeeRequestCode, ClusterInfo, ResponseCode } from '@apogee/protocol'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import { askEach, orNull, type Problem } from './answers.ts'
@@ -39,7 +39,7 @@ export async function readRoster(transport: AdminTransport, name: string): Promi
 export async function changeRoster(
   transport: AdminTransport,
   brokerName: string,
-  { isCancelled = false, onlySlaves = false } = {},
+  { isCancelled = false, onlySlaves = false }: { isCancelled?: boolean; onlySlaves?: boolean } = {},
 ): Promise<readonly Problem[]> {
   const header = { brokerName: 'string', onlySlaves: 'boolean', isCancelled: 'boolean?' } as const
   const values = { brokerName, onlySlaves, isCancelled: isCancelled || null }

@@ -116,7 +116,10 @@ export class RaftOperations {
     return await this.change(brokerName, (members) => members.set(id, peerAddress))
   }
 
-  /** Removes a broker from a group. A leader transfers leadership first. Rejects with ADMIN_REFUSED if the others would accept no sends. */
+  /**
+   * Removes a broker from a group. A leader transfers leadership first. Rejects with ADMIN_REFUSED if the remaining members
+   * would accept no sends.
+   */
   async remove(brokerName: string, id: string): Promise<void> {
     const current = await this.members(brokerName)
     const staying = current.filter((one) => one.id !== id && one.role !== 'leaving')

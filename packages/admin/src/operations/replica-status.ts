@@ -37,7 +37,10 @@ export interface ReplicaStatus extends BrokerIdentity {
   readonly slaves: number | null
   /** For a master: number of replicas in sync, the master included. */
   readonly inSyncReplicas: number | null
-  /** Masters serve reads if brokerPermission allows it, and writes if they accept sends. A slave serves reads while no master of its name answers. */
+  /**
+   * Masters serve reads if brokerPermission allows it, and writes if they accept sends. A slave serves reads while no
+   * master of its name answers.
+   */
   readonly serves: readonly Served[]
 }
 

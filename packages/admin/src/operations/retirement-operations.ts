@@ -68,8 +68,8 @@ export class RetirementOperations {
 
   /**
    * Makes a broker read-only, waits for its backlog, and tells the NameServers of both sites to stop expecting it. After a
-   * timeout (`isRetired` is false) or an abort, it stays read-only: call this again, or `cancel`. Rejects with ADMIN_REFUSED
-   * if the cluster has other masters, but only this one accepts sends.
+   * timeout (`isRetired` is false) or an abort, it stays read-only: call this again, or `cancel`. Rejects with
+   * ADMIN_REFUSED if the cluster has other masters, but only this one accepts sends.
    */
   async retire(name: string, options: RetireOptions = {}): Promise<RetirementStatus> {
     const { transport } = this.deps

@@ -24,7 +24,7 @@ export interface SendObstacle {
   readonly reason: string
 }
 
-/** What a broker's runtime info does not contain. Without a fact, its check passes. */
+/** The facts that a broker's runtime info lacks. Without one, its check passes. */
 export interface SendFacts {
   readonly config?: ReadonlyMap<string, string> | undefined
   /** Whether the NameServer gives producers no queue of this broker name. */
@@ -85,7 +85,7 @@ export function isDiskProblem(problem: string | null | undefined): problem is st
   return problem?.startsWith('REPLICA_DISK_') === true
 }
 
-/** Whether a replica is a worse leader than the current one. A Raft group that is read-only on purpose may change leaders. */
+/** Whether a replica is a worse leader than the current one. A Raft group that is drained may change leaders. */
 export function hindersTakeOver(
   replica: SendObstacle | null,
   leader: SendObstacle | null,

@@ -1,4 +1,4 @@
-// What the program's own commands mean for a cluster with two sites. The administration commands have their own table.
+// The effect of the program's own commands on a cluster with two sites. The administration has its own table.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { shellWord } from '@apogee/base'

@@ -137,16 +137,7 @@ export class RaftNode implements NodeHost {
     this.stateGuard.started(wasStoppedCleanly)
     this.admission = new Admission(options, { ...parts, peers: this.others, tables: this.tables })
     const { admission, fitness, logs, others: peers, tables } = this
-    this.eligibility = new Eligibility({
-      admission,
-      core,
-      defers: deps.defers,
-      fitness,
-      log,
-      logs,
-      peers,
-      tables,
-    })
+    this.eligibility = new Eligibility({ ...deps, admission, core, fitness, logs, peers, tables })
     const { copy, eligibility } = this
     const driven = { admission, copy, core, eligibility, peers, records }
     this.roles = new RoleTracker({ ...deps, ...driven, id: options.id })

@@ -1,4 +1,4 @@
-// What each command means for a cluster with two sites. A test fails for a command that is missing here.
+// The effect of each command on a cluster with two sites. A test fails for a command that is missing here.
 import { shellWord } from '@apogee/base'
 import { tryEach } from '../../operations/answers.ts'
 import { ORDER_NAMESPACE } from '../../operations/namesrv-operations.ts'

@@ -128,7 +128,7 @@ async function readRecorded(transport: AdminTransport, address: string): Promise
   return { topics: tableOf('topics'), groups: tableOf('groups') }
 }
 
-/** Reads the record of a Raft group (`topics-gone`) or of another broker (`delete-topics`). Both end with a list of names. */
+/** Reads the deleting record of a Raft group (`topics-gone`) or of another broker (`delete-topics`). */
 function topicsDeletedBy(record: FoundMessage): string[] {
   if (record.topic !== RAFT_CONTROL_TOPIC && record.topic !== SystemTopic.GROUP_FENCE) return []
   const text = Buffer.from(record.body).toString()

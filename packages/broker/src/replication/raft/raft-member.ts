@@ -25,7 +25,7 @@ import { nodeOptions } from './node-options.ts'
 import { PeerEdits } from './peer-edits.ts'
 import { RaftPeers } from './raft-peers.ts'
 import type { RaftTables } from './raft-tables.ts'
-import { ReadOnlyMember } from './read-only-member.ts'
+import { ReadOnlyMember, type ReadOnlyMemberDeps } from './read-only-member.ts'
 
 /** How long a stopping leader waits for another node to take over. */
 const TRANSFER_MS = 1000
@@ -53,6 +53,7 @@ export interface RaftMemberDeps {
   tableDamage: TableDamage | undefined
   keepConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
   replicas: Pick<RemotingClient, 'invoke'>
+  sendObstacle: ReadOnlyMemberDeps['sendObstacle']
   restart: (shortening: Shortening) => void
   failed: (error: ApogeeError) => void
 }
@@ -94,7 +95,7 @@ export class RaftMember {
     this.deps = deps
     this.tables = deps.tables
     this.bootstraps = values.dLegerBootstrap
-    const readOnly = new ReadOnlyMember({ ...deps, clock: env.clock, config })
+    const readOnly = new ReadOnlyMember({ ...deps, clock: env.clock })
     this.node = new RaftNode(nodeOptions(values, deps), {
       env,
       log,

@@ -1,27 +1,33 @@
+import type { Clock } from '@apogee/env'
 import { KVTable, RequestCode, SEND_OBSTACLE_KEY } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import { query } from '../../peers/queries.ts'
-import { type SendObstacleDeps, sendObstacle } from '../../send/send-obstacle.ts'
 
 const ASK_MS = 1000
 const TIMEOUT_MS = 3000
+
+export interface ReadOnlyMemberDeps {
+  clock: Clock
+  replicas: Pick<RemotingClient, 'invoke'>
+  sendObstacle: () => { readonly kind: string; readonly reason: string } | null
+}
 
 /**
  * Keeps a follower whose settings reject sends from taking over. A group that is drained on purpose must still transfer its
  * leadership, so this does not apply while the leader's settings reject sends too.
  */
 export class ReadOnlyMember {
-  private readonly deps: SendObstacleDeps & { replicas: Pick<RemotingClient, 'invoke'> }
+  private readonly deps: ReadOnlyMemberDeps
   private isLeaderReadOnly = false
   private askAtMs = 0
 
-  constructor(deps: ReadOnlyMember['deps']) {
+  constructor(deps: ReadOnlyMemberDeps) {
     this.deps = deps
   }
 
   /** Returns why this follower leaves the leadership to others; null if it does not. */
   deferral(leaderAddress: string | null): string | null {
-    const obstacle = sendObstacle(this.deps)
+    const obstacle = this.deps.sendObstacle()
     if (obstacle?.kind !== 'setting') {
       this.isLeaderReadOnly = false
       return null
