@@ -139,7 +139,7 @@ export class UnreadMessages {
   }
 
   /**
-   * Returns the log offset of the oldest unconsumed message, or the end of the log, but no offset in an expired file. In a
+   * Returns the log offset of the oldest unconsumed message, or the end of the log. In a
    * topic that no group reads, all messages are unconsumed. So are those of a queue that cannot be read.
    */
   async unconsumedFrom(): Promise<number> {
@@ -168,7 +168,7 @@ export class UnreadMessages {
     }
     await this.inTurns(this.places(), examine)
     await this.inTurns(unreadPlaces(), examine)
-    return Math.max(oldest, unexpiredFrom(store))
+    return Math.max(oldest, store.minPhysicalOffset)
   }
 
   private async outlooks(): Promise<UnreadOutlook[]> {
@@ -292,15 +292,6 @@ export class UnreadMessages {
     }
     done?.()
   }
-}
-
-/** Returns the start of the first log file that has not expired. Throws a DiskError. */
-function unexpiredFrom(store: MessageStore): number {
-  const { reservedMs } = store.options.retention
-  let start = store.minPhysicalOffset
-  while ((store.retention.expiryOf(start)?.ageMs ?? 0) >= reservedMs)
-    start += store.replication.fileSize
-  return start
 }
 
 /** Predicts the deletion of the first message of a queue from `offset` on. Throws a DiskError. */

@@ -17,6 +17,7 @@ import type { SiteNote } from './site-note.ts'
 import type { SitePeers } from './site-peers.ts'
 import type { FollowedSite } from './site-state.ts'
 
+const HOUR_MS = 3_600_000
 const FORCIBLY = 'cleanFileForciblyEnable'
 const KEYS = [...DATA_SETTINGS, ...INHERITED_KEYS, FORCIBLY]
 /** The settings travel in notes, whose size is limited. */
@@ -26,7 +27,7 @@ const VALUE_LENGTH_MAX = 2000
 export class PrimarySurvey {
   private readonly deps: SiteDeps
   private readonly peers: SitePeers
-  /** No unconsumed message is below this offset. Null until the primary has been asked. */
+  /** No unexpired, unconsumed message is below this offset. Null until the primary has been asked. */
   private neededFrom: number | null = null
 
   constructor(deps: SiteDeps, peers: SitePeers) {
@@ -56,9 +57,7 @@ export class PrimarySurvey {
     const { config, siteFile, store } = this.deps
     const [settings, info] = await Promise.all([this.settingsOf(address), this.infoOf(address)])
     const start = Number(info.get('commitLogMinOffset'))
-    // The search reads every queue, so it is requested only when it matters.
-    const detailed = store.minPhysicalOffset > start ? await this.infoOf(address, true) : info
-    this.neededFrom = Number(detailed.get(UNCONSUMED_FROM_KEY) ?? start)
+    this.neededFrom = await this.findNeeded(address, start, Number(settings['fileReservedTime']))
     const followed = { site, settings }
     if (JSON.stringify(followed) !== JSON.stringify(siteFile.state.followed))
       await siteFile.change(store.configChecksums, () => ({ followed }))
@@ -66,6 +65,18 @@ export class PrimarySurvey {
     // The primary may delete later: at another hour, or after a slave has caught up.
     const isShorter = config.values.fileReservedTime < Number(settings['fileReservedTime'])
     store.replication.retainFrom(isShorter ? Number.POSITIVE_INFINITY : start)
+  }
+
+  private async findNeeded(address: string, start: number, reservedHours: number): Promise<number> {
+    const { env, store } = this.deps
+    const ownStart = store.minPhysicalOffset
+    if (ownStart <= start) return start
+    // A store counts the age of a copied file from the copy, so a former standby can keep expired messages for days.
+    const earliestMs = await store.earliestStoreTime()
+    if (earliestMs > 0 && earliestMs <= env.clock.wallMs() - reservedHours * HOUR_MS)
+      return ownStart
+    // This reads every queue of the primary.
+    return Number((await this.infoOf(address, true)).get(UNCONSUMED_FROM_KEY) ?? start)
   }
 
   private async settingsOf(address: string): Promise<FollowedSite['settings']> {
