@@ -28,6 +28,8 @@ export interface RangeRepairDeps extends KeepDamagedDeps {
 interface RepairHost {
   fetch: FetchCopy
   isStopped: () => boolean
+  /** The end of the confirmed damage around an offset, which can be larger than a reader's record; 0 without any. */
+  damagedTo: (offset: number) => number
   /** Called for each part that is intact on disk and dispatched. */
   repaired: (from: number, to: number) => void
 }
@@ -151,6 +153,7 @@ export class RangeRepair {
     const { at, fileEnd, range, view } = this
     const { checked, files } = this.deps
     const all = Buffer.from(source.buffer, source.byteOffset, source.length)
+    const damagedTo = Math.max(range.to, this.host.damagedTo(at))
     const records: Buffer[] = []
     let size = 0
     while (size + RECORD_BLANK_MIN_SIZE <= all.length) {
@@ -164,8 +167,8 @@ export class RangeRepair {
       const fits = offset + record.length <= Math.min(range.to, fileEnd)
       if (!fits || !this.isCopy(record, offset)) break
       // Such a copy is of a log that has diverged. Not even a hole record could fill the rest.
-      const left = range.to - offset - record.length
-      if (!isOwn && range.to < fileEnd && left > 0 && left < HEAD_BYTES) break
+      const left = damagedTo - offset - record.length
+      if (!isOwn && damagedTo < fileEnd && left > 0 && left < HEAD_BYTES) break
       // Recovery skips records with zeros in their properties, although their body checksums match.
       const mayBeTorn =
         isOwn && isConfirmed(range) && !checked.requiresTrailer(offset, record.length)

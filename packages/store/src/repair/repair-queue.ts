@@ -366,8 +366,11 @@ export class RepairQueue {
       this.repairedBytes += to - from
       if (isConfirmed(range)) this.retryMs = RETRY_MIN_MS
     }
+    const damagedTo = (at: number): number =>
+      ranges.overlapping(at, at + 1).find(isConfirmed)?.to ?? 0
+    const host = { damagedTo, fetch, isStopped, repaired }
     try {
-      const isFinal = await new RangeRepair(range, this.deps, { fetch, isStopped, repaired }).run()
+      const isFinal = await new RangeRepair(range, this.deps, host).run()
       if (left === 0) return 'repaired'
       return isFinal ? 'no_copy' : 'pending'
     } catch (err) {
