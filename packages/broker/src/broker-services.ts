@@ -86,7 +86,7 @@ export async function storeServices(
 ): Promise<BrokerServices> {
   await settleFileSizes(memory, deps)
   const apacheQueues = readApacheQueues(deps.env.disk, memory.config.values.storePathRootDir)
-  const opened = openStore(memory, deps)
+  const opened = openStore(memory, deps, apacheQueues !== null)
   let base: BaseServices | null = null
   let users: BrokerUsers | null = null
   try {
@@ -100,7 +100,7 @@ export async function storeServices(
     await new LmqOffsets({ ...base, ...opened.tableDeps, disk: deps.env.disk }).start(
       base.files.offsets,
     )
-    if (apacheQueues !== null) recordApacheDeletions(apacheQueues, base, deps.log)
+    if (apacheQueues !== null) await recordApacheDeletions(apacheQueues, base, deps)
     users = new BrokerUsers(base, deps)
     // The users come first, because a tail recovery serves requests and registers this broker.
     await users.start()

@@ -66,7 +66,11 @@ export interface OpenedStore {
 }
 
 /** Opens and recovers the store. Throws what MessageStore.open throws. */
-export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore {
+export function openStore(
+  memory: MemoryServices,
+  deps: StartDeps,
+  keepsApacheMark: boolean,
+): OpenedStore {
   const { config } = memory
   const { env, log, machine = {} } = deps
   const { clock, disk } = env
@@ -101,6 +105,7 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     clock,
     log,
     role,
+    keepsApacheMark,
     deletedEnd: (topic) => memory.deleted.endOf(topic),
     beforeLoss: (ranges) => missingLog.add(isSingle() ? ranges : []),
     ...raftHooks,

@@ -4,7 +4,7 @@ export type { Finding } from './check/findings.ts'
 export { readOnlyDisk } from './check/read-only-disk.ts'
 export { storedFileSizes } from './check/stored-file-sizes.ts'
 export { readCheckpoints } from './checkpoint/apogee-checkpoint.ts'
-export { hasApacheRun } from './checkpoint/lock-mark.ts'
+export { hasApacheRun, markLock } from './checkpoint/lock-mark.ts'
 export {
   type AckSink,
   isStored,

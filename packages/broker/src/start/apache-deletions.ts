@@ -1,8 +1,10 @@
 import type { Logger } from '@apogee/base'
+import type { Env } from '@apogee/env'
 import { isLiteQueue } from '@apogee/protocol'
-import type { ApacheQueues, MessageStore } from '@apogee/store'
+import { type ApacheQueues, type MessageStore, markLock } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { TableFile } from '../persist/table-file.ts'
 import type { TableRepairs } from '../persist/table-repairs.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
@@ -10,6 +12,7 @@ import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 interface Owners {
   config: BrokerConfig
   deleted: DeletedTopics
+  files: { readonly deleted: TableFile; readonly topics: TableFile }
   identity: { readonly storeId: string }
   offsets: ConsumerOffsetManager
   repairs: Pick<TableRepairs, 'stateOf'>
@@ -20,14 +23,30 @@ interface Owners {
 /**
  * Records the topics that Apache's broker has deleted since a rollback, so that neither recovery nor a replica restores
  * their messages. If lost files could explain the missing queues, the messages stay. Call this before `recoverTopics`.
+ * The store must have kept the evidence of Apache's run, which this removes once the deletions are saved.
  */
-export function recordApacheDeletions(left: ApacheQueues, owners: Owners, log: Logger): void {
+export async function recordApacheDeletions(
+  left: ApacheQueues,
+  owners: Owners,
+  { env, log }: { env: Pick<Env, 'disk'>; log: Logger },
+): Promise<void> {
+  const { files, store } = owners
+  if (addDeletions(left, owners, log) > 0) {
+    await files.deleted.saveSoon()
+    await files.topics.saveSoon()
+  }
+  markLock(env.disk, store.options.root)
+}
+
+/** Returns their number. */
+function addDeletions(left: ApacheQueues, owners: Owners, log: Logger): number {
   const { config, deleted, identity, offsets, repairs, store, topics } = owners
   // Without the identity, Apache's broker has started with an empty config/.
   const isSaved =
     ['advanced', 'rewritten'].includes(repairs.stateOf('topics')) && identity.storeId !== ''
   // Apache's slave keeps the queues of deleted topics. It learns of the deletions from its master's records.
-  if (!isSaved || config.values.brokerRole === 'SLAVE') return
+  if (!isSaved || config.values.brokerRole === 'SLAVE') return 0
+  let count = 0
   const isConsumed = (topic: string): boolean =>
     offsets
       .whichGroupByTopic(topic)
@@ -37,6 +56,7 @@ export function recordApacheDeletions(left: ApacheQueues, owners: Owners, log: L
     if (!left.lacksQueues(topic) || topics.isSystemTopic(topic) || isLiteQueue(topic)) continue
     const isListed = topics.select(topic) !== undefined
     if (isListed && !left.wasDeleted(topic, isConsumed(topic))) continue
+    count++
     deleted.add(topic, store.maxPhysicalOffset)
     if (!isListed) offsets.cleanOffsetByTopic(topic)
     log.info(
@@ -44,4 +64,5 @@ export function recordApacheDeletions(left: ApacheQueues, owners: Owners, log: L
       "Apache's broker has deleted a topic; its earlier messages in the commit log are not served",
     )
   }
+  return count
 }

@@ -130,7 +130,7 @@ function start(parts: OpenStore, recovered: Recovered): void {
   } catch (error) {
     logUnsavedRanges(parts, error)
   }
-  markLock(parts.deps.disk, options.root)
+  if (parts.deps.keepsApacheMark !== true) markLock(parts.deps.disk, options.root)
   abort.vouchFor(parts.checked.version)
   abort.write(options.processId, recovered.endMissing)
   log.openAt(recovered.end, recovered.flushed, recovered.wasTruncated, {

@@ -19,6 +19,8 @@ import { ReadScheduler } from '../schedule/read-scheduler.ts'
 
 export interface StoreDeps extends LossDeps {
   clock: Clock
+  /** The caller runs `markLock` itself, once it has saved its conclusions from a run of Apache's broker. */
+  keepsApacheMark?: boolean
   /** For a Raft group: receives the control records, during recovery and whenever one is committed. */
   control?: ControlListener
   /**
