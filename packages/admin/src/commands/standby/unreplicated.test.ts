@@ -142,6 +142,7 @@ test('every kind of message that three members saved is delivered once, or repor
     'withdrawal recall',
     'open undecided',
     'committed pending',
+    'replicated present',
   ]
   deepEqual(await run(world, 'unreplicated'), { rows, problems: '' })
   world.primaries[2]!.kill()

@@ -93,6 +93,8 @@ export async function readDecisions(
   const open = new Map<string, number>()
   const ids = new Map<number, string>()
   const recalled = new Set<string>()
+  /** The delayed messages whose waiting record is saved. */
+  const delayed = new Set<string>()
   /** For each failed message, the groups whose first failure was judged. Removed if the message itself is saved. */
   const failed = new Map<string, Set<string>>()
   const decide = (id = ''): void => {
@@ -106,6 +108,7 @@ export async function readDecisions(
     if (kind === 'recall')
       recalled.add(record.properties.get(MessageConst.TIMER_DEL_UNIQKEY)!.split('+').at(-1)!)
     if (kind === 'message') decide(msgId)
+    if (kind === 'message' && record.topic !== realTopicOf(record)) delayed.add(msgId)
     if (kind === 'failure') failed.set(msgId, new Set())
     if (kind === 'half') {
       open.set(msgId, queueOffset)
@@ -125,6 +128,10 @@ export async function readDecisions(
       groups.add(group)
       return null
     }
+    // The primary has the waiting record only if that was replicated, and not lost with a file.
+    const isDelivery =
+      kind === 'copy' && !isSystemTopic(record.topic) && !isRetryTopic(record.topic)
+    if (isDelivery && !delayed.has(record.msgId)) return null
     if (kind !== 'message') return kind
     failed.delete(record.msgId)
     return record.topic === SystemTopic.TIMER && recalled.has(record.msgId) ? 'recalled' : null
