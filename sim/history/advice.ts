@@ -9,6 +9,7 @@ import { mount } from './store-steps.ts'
 import { ROOT } from './volume.ts'
 
 const DOCTOR_TIMEOUT_MS = 2000
+const DEFERRAL_MS = 70_000
 
 export interface Finding extends Check {
   readonly site: SiteName
@@ -147,6 +148,9 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /apogee broker accept-loss/,
     async (history, finding) => {
       const { scene } = history
+      // The advice is for lost stores. A member with a damaged one defers to the others only for a while.
+      const hasLeader = (): unknown => scene.masterOf(brokerNameOf(finding), finding.site)
+      if (!scene.ledger.has('rollback') && (await scene.comes(hasLeader, DEFERRAL_MS))) return
       scene.ledger.note('failover')
       await scene
         .admin(finding.site)

@@ -1,5 +1,6 @@
 // The violations that the oracle allows, because no server could have known better.
 import type { ConsumerKind } from './applications.ts'
+import { isGroup } from './layouts.ts'
 import type { Scene } from './scene.ts'
 
 export interface Violation {
@@ -54,6 +55,24 @@ const EXEMPTIONS: readonly Exemption[] = [
       'The master has lost the list of its replicas, so it did not know that one with a copy was down when the group read.',
     applies: ({ ledger }, { consumer }) =>
       consumer === 'late' && ledger.has('fault') && ledger.has('rollback', 'no config'),
+  },
+  {
+    allows: 'a consumer has skipped messages',
+    reason:
+      'Every member of a Raft group has lost its store. The new group cannot tell a position in the old log from one that an earlier leader has served.',
+    applies: ({ brokers, firstReplicaSetId, layout }, { consumer }) =>
+      isGroup(layout) &&
+      consumer !== 'restarted' &&
+      brokers.every(({ services }) => services?.identity.replicaSetId !== firstReplicaSetId),
+  },
+  {
+    allows: 'a consumer has skipped messages',
+    reason:
+      'The consumer has read at a promoted site, which has lost every trace of its promotion before the old site returned.',
+    applies: ({ brokers, ledger }, { consumer }) =>
+      consumer === 'prompt' &&
+      ledger.has('promotion') &&
+      brokers.every(({ services }) => services?.siteFile.state.epoch === 0),
   },
   {
     allows: 'a deleted message is served',

@@ -127,7 +127,7 @@ export class History {
         'operator',
         `switch: ${[...actions, ...problems.map(({ message }) => message)].join()}`,
       )
-      if (actions.includes('promote')) scene.ledger.note('failover')
+      if (actions.includes('promote')) scene.ledger.note('failover', 'promotion')
       return problems.length === 0
     }
     await (acceptsLoss ? run() : checkSwitch(this, site, run, isDisturbed))

@@ -24,6 +24,7 @@ export interface Sent {
  * - `forgotten`: such a file was another one, and had no equal copy beside it.
  * - `rollback`: a whole store was replaced by an empty or older one.
  * - `failover`: a replica or site took over that may have lagged.
+ * - `promotion`: that was a site.
  * - `replica commit`: a consumer has committed an offset at a broker that was not the master.
  * - `kill`: a server ended without saving its tables.
  * - `early retention`: the operator has shortened the retention of one broker.
@@ -39,6 +40,7 @@ export type Circumstance =
   | 'forgotten'
   | 'rollback'
   | 'failover'
+  | 'promotion'
   | 'replica commit'
   | 'kill'
   | 'early retention'

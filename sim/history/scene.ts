@@ -34,6 +34,8 @@ export class Scene extends ServerWorld {
   readonly backups: BackupMachine
   /** The site that the operator has last switched to. */
   primary: SiteName = 'a'
+  /** The replica set that the first broker has founded. */
+  firstReplicaSetId: string | null = null
   /** How often Apache's broker has run on the stores. */
   apacheRuns = 0
   /** The names of the links that are cut. */
@@ -94,6 +96,7 @@ export class Scene extends ServerWorld {
     for (const server of this.servers) server.start()
     const [first] = this.servers
     demand(await this.comes(() => first!.isMaster, START_MS), 'stuck: a new cluster has no master')
+    this.firstReplicaSetId = first!.services!.identity.replicaSetId
     await this.calm()
   }
 

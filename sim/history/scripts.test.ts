@@ -26,6 +26,10 @@ describe('a replica keeps the messages that its master has lost', () => {
   history('single+standby', 'filled', ['delete commitlog of a0', 'send'])
   history('single+standby', 'filled', ['give a0 an empty volume'])
   history('single+standby', 'filled', ['delete the middle log file of a0'])
+  history('single+standby', 'filled', [
+    'give a0 an empty volume',
+    'delete the first log file of b0',
+  ])
   history('async', 'alone', ['delete commitlog of a0', 'send'])
   history('async', 'alone', ['restore the backup on a0', 'send'], { keepsMaster: false })
 })
@@ -65,6 +69,11 @@ describe('offsets and deletions stay', () => {
   history('single', 'filled', ['unmount the log of a0', 'consume', 'check the store of a0'])
   history('async', 'degraded', ['consume', 'stop a0', 'zero config/consumerOffset.json of a0'])
   history('single', 'filled', ['delete the topic on Apache'])
+  for (const save of [1, 3])
+    history('single', 'filled', [
+      `kill the next start of a0 after save ${save}`,
+      'delete the topic on Apache',
+    ])
   history('single', 'aged', ['delete lock of a0'])
   history('raft', 'aged', ['put back the older config of a0'])
   history('async', 'alone', ['give a0 an empty volume', 'send'])

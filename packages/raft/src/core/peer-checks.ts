@@ -14,7 +14,7 @@ export function refusalOf(state: RaftState, from: NodeId, message: RaftMessage):
     const isOwn = message.term === term && leader === options.id
     if (!isOwn || !message.isAccepted || message.stored <= end) return null
     return impossible(
-      `${from} acknowledges offset ${message.stored}, but the commit log ends at ${end}`,
+      `${from} acknowledges offset ${message.stored}, but the commit log ends at ${end}. If this persists, stop ${from}, move its store aside, and start it with an empty one`,
     )
   }
   if (message.term === term && leader !== null && leader !== from) {
