@@ -5,8 +5,8 @@
 {{- /* On SIGUSR2 a broker transfers the leadership and leaves the routes, but it still serves and replicates. */}}
 {{- $preStop := list "sh" "-c" (print "kill -USR2 1 && sleep " $linger) }}
 {{- if and .Values.stopCheckSeconds (gt (int $shape.size) 1) }}
-{{- /* Without Raft, these risks can be part of the topology, so waiting would not end them. */}}
-{{- $allowed := eq $shape.mode "raft" | ternary "" " --allow last-master,sync-replicas,standby-source,only-standby" }}
+{{- /* These risks can be part of the topology or of the new settings, so waiting would not end them. */}}
+{{- $allowed := eq $shape.mode "raft" | ternary " --allow last-master" " --allow last-master,sync-replicas,standby-source,only-standby" }}
 {{- $check := printf `sh /etc/apogee/admin cluster can-stop "$POD_NAME.$BROKERS_DOMAIN:10911" --wait %d%s` (int .Values.stopCheckSeconds) $allowed }}
 {{- $preStop = list "sh" "-c" (empty $linger | ternary $check (print $check "; " (last $preStop))) }}
 {{- /* The last check can wait for several request timeouts. */}}

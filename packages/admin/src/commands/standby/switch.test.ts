@@ -221,8 +221,10 @@ test('a standby that does not judge itself is judged by the command', async (t) 
   }
   const { disk } = world.standbys[1]!.simHost
   disk.setCapacity(7 * 2 ** 30, 93 * 2 ** 30)
+  await world.pass(11_000)
   await rejects(world.run('standby switch'), /nothing was switched.*broker-2.*disk is full/)
   disk.setCapacity(2 ** 40)
+  await world.pass(11_000)
   const stages: unknown[] = []
   interceptStages(t, (stage) => stages.push(stage))
   equal(await cells(world, 'switch', 'action'), 'switch,switch')
@@ -233,8 +235,10 @@ for (const isFenced of [false, true])
   test(`a false alarm is undone ${isFenced ? 'after' : 'before'} the link has returned`, async () => {
     const world = await TwoSites.open('raft')
     const bodies = async (): Promise<string[]> => {
-      const messages = await world.settle(Array.fromAsync(world.first.messages.scan('orders')))
-      return messages.map(({ body }) => Buffer.from(body).toString()).sort()
+      const all: string[] = []
+      for await (const { body } of world.first.messages.scan('orders'))
+        all.push(Buffer.from(body).toString())
+      return all.sort()
     }
     await world.sendFirst('before')
     await world.pass(2000)
@@ -254,6 +258,6 @@ for (const isFenced of [false, true])
     await world.sendFirst('later')
     world.world.network.heal()
     await world.pass(15_000)
-    deepEqual(await bodies(), ['before', 'during', 'later'])
+    deepEqual(await world.settle(bodies()), ['before', 'during', 'later'])
     deepEqual([await world.findings(), await world.findings(world.first)], ['', ''])
   })

@@ -1,8 +1,9 @@
 // A standby that runs Apogee 0.9.0 does not judge its readiness. This does so from outside, as far as that is possible.
-import { dataSettingChanges, isWriteable, NotReady, type SiteProblem } from '@apogee/protocol'
+import { dataSettingChanges, NotReady, type SiteProblem } from '@apogee/protocol'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { tryEach } from '../answers.ts'
 import { runtimeNumber } from '../runtime-values.ts'
+import { sendObstacleOf } from '../send-obstacles.ts'
 import { configAt } from '../server-config.ts'
 import type { SiteBroker } from './sites.ts'
 
@@ -24,11 +25,11 @@ export async function judgeOlderStandby(
   const add = (code: string, message: string): number => reasons.push({ code, message })
   for (const { hint, isHarmless, text } of dataSettingChanges(source, own))
     if (!isHarmless) add(NotReady.SETTINGS, `it ${text}: ${hint}`)
-  if (!isWriteable(Number(own.get('brokerPermission'))))
-    add(NotReady.READ_ONLY, 'it would reject sends: set brokerPermission=6')
-  const usedRatio = runtimeNumber(standby.runtime, 'commitLogDiskRatio') ?? 0
-  if (100 * usedRatio > Number(own.get('diskSpaceWarningLevelRatio')))
-    add(NotReady.REJECTS_SENDS, 'it would reject sends, because its disk is full')
+  const obstacle = sendObstacleOf(standby, { config: own, nowMs: transport.clock.wallMs() })
+  if (obstacle !== null) {
+    const code = obstacle.kind === 'setting' ? NotReady.READ_ONLY : NotReady.REJECTS_SENDS
+    add(code, `it would reject sends, because ${obstacle.reason}`)
+  }
   const [start, primaryStart] = [standby, primary!].map(
     ({ runtime }) => runtimeNumber(runtime, 'commitLogMinOffset') ?? 0,
   )

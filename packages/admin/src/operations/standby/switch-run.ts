@@ -6,7 +6,9 @@ import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { type Answers, problemsOf, tryEach } from '../answers.ts'
 import { ClusterOperations } from '../cluster-operations.ts'
 import { runtimeNumber } from '../runtime-values.ts'
+import { readSendFacts, type SendObstacle, sendObstacleOf } from '../send-obstacles.ts'
 import { wait } from '../wait.ts'
+import { nameServersIn } from './other-site.ts'
 import {
   isLasting,
   isUnreachable,
@@ -126,7 +128,10 @@ async function untilWritable(
   while (clock.monotonicMs() < endMs) {
     const { brokers } = await readSite(transport, { brokerName })
     const master = brokers.find(isActiveMaster)
-    const rejection = master && step.action !== 'none' ? rejectionOf(master, ignoresSettings) : null
+    const rejection =
+      master && step.action !== 'none'
+        ? await rejectionOf(transport, master, ignoresSettings)
+        : null
     if (master !== undefined && rejection === null) return { ...step, address: master.address }
     if (rejection !== null) cause = `rejects sends, because ${rejection}`
     if (broker !== undefined && clock.monotonicMs() >= askMs) {
@@ -140,8 +145,32 @@ async function untilWritable(
   throw new AdminError(AdminErrorCode.BUSY, message, { retriable: true })
 }
 
-function rejectionOf({ runtime }: SiteBroker, _ignoresSettings = false): string | null {
-  return runtime?.get('sendObstacle') || null
+async function rejectionOf(
+  transport: AdminTransport,
+  master: SiteBroker,
+  ignoresSettings = false,
+): Promise<string | null> {
+  const facts = (await readSendFacts(transport, [master])).get(master.address)
+  const obstacle = sendObstacleOf(master, facts) ?? slaveShortage(master, facts?.config)
+  // A retirement has begun at the other site.
+  const isRetiring = obstacle?.kind === 'route' && runtimeNumber(master.runtime, 'retirementStage')
+  const isIntended = isRetiring || (obstacle?.kind === 'setting' && ignoresSettings)
+  return obstacle === null || isIntended ? null : obstacle.reason
+}
+
+/** Such a master stores messages, but applications that expect SEND_OK must not move yet. */
+function slaveShortage(
+  { runtime }: SiteBroker,
+  config: ReadonlyMap<string, string> | undefined,
+): SendObstacle | null {
+  if (config?.get('brokerRole') !== 'SYNC_MASTER' || runtime?.has('raftRole')) return null
+  const [inSync, needed] = [
+    runtimeNumber(runtime, 'inSyncReplicas') ?? 1,
+    Number(config.get('inSyncReplicas')),
+  ]
+  return inSync < needed
+    ? { kind: 'replicas', reason: `it has ${inSync} of ${needed} in-sync copies` }
+    : null
 }
 
 /** Returns a name to the site that the applications still use. Resolves to the outcome, as a problem of the switch. */
@@ -152,7 +181,7 @@ async function switchBack(
 ): Promise<Problem> {
   const { clock } = transport
   const nameservers = broker!.site!.otherSites[0]!
-  const back = transport.forNameServers(nameservers.split(/[;,\s]+/).filter(Boolean))
+  const back = transport.forNameServers(nameServersIn(nameservers))
   const endMs = clock.monotonicMs() + SWITCH_TIMEOUT_MS
   const outcome = (message: string): Problem => ({
     target: brokerName,

@@ -11,6 +11,7 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import { isIdentityId } from '../../versions/store-identity.ts'
 import type { Site } from './site.ts'
 import { decodeNote, encodeNote } from './site-note.ts'
+import type { SwitchMark } from './write-stop.ts'
 
 /** These requests can stop a whole site, so neither a dry run nor a whitelist opens them. */
 const FOR_SUPER_USERS = { lane: 'admin', access: 'super', alwaysEnforced: true } as const
@@ -45,24 +46,7 @@ export function siteHandlers({ config, site }: { config: BrokerConfig; site: Sit
       code: ApogeeRequestCode.STOP_SITE_WRITES,
       audited,
       header: { epoch: 'long', storeId: 'string', attempt: 'string?' } as const,
-      async handle({ header }) {
-        const { oldMembers, source, writes } = site
-        if (header.attempt !== null && !ATTEMPT.test(header.attempt)) return badAttempt()
-        if (oldMembers.length > 0) {
-          const remark = `the Raft members ${oldMembers.join(', ')} run a version without standby sites: upgrade them`
-          return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, remark)
-        }
-        if (
-          !source.peers.some(({ storeId }) => isIdentityId(storeId) && storeId === header.storeId)
-        )
-          return refuse(
-            ResponseCode.SERVICE_NOT_AVAILABLE,
-            'the standby is not connected to this broker',
-          )
-        const end = await writes.stop(header, () => source.isMaster)
-        if (typeof end === 'string') return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, end)
-        return success(Buffer.from(String(end)))
-      },
+      handle: ({ header }) => stopWrites(site, header),
     }),
     handler({
       ...FOR_SUPER_USERS,
@@ -93,6 +77,22 @@ export function siteHandlers({ config, site }: { config: BrokerConfig; site: Sit
       },
     }),
   ]
+}
+
+async function stopWrites(
+  { oldMembers, source, writes }: Site,
+  header: Required<SwitchMark>,
+): Promise<Answer> {
+  if (header.attempt !== null && !ATTEMPT.test(header.attempt)) return badAttempt()
+  if (oldMembers.length > 0) {
+    const remark = `the Raft members ${oldMembers.join(', ')} run a version without standby sites: upgrade them`
+    return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, remark)
+  }
+  if (!source.peers.some(({ storeId }) => isIdentityId(storeId) && storeId === header.storeId))
+    return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, 'the standby is not connected to this broker')
+  const end = await writes.stop(header, () => source.isMaster)
+  if (typeof end === 'string') return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, end)
+  return success(Buffer.from(String(end)))
 }
 
 function checkStage({ attempt, stage }: HeaderOf<typeof SwitchSiteRequestHeader>): Answer | null {
