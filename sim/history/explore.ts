@@ -32,6 +32,7 @@ const DEEPER: readonly (readonly [starts: RegExp, depth: number, kinds?: string[
   [/^(?:single|async|raft|witness)\+standby after a disaster$/, 3, ['sites']],
   [/^(?:single|masters)\+standby filled$/, 2, ['sites', 'unready', 'staging', 'interrupt']],
   [/^(?:sync|raft)\+standby switched$/, 2, ['sites', 'unready', 'stop', 'interrupt']],
+  [/^(?:raft|witness)\+standby switched$/, 2, ['sites', 'replace', 'restore']],
   [/^(?:single|raft)\+standby after a disaster$/, 2, ['undo', 'link']],
   [/^(?:single|single\+standby|async) filled$|^async alone$/, 3, ['mount', 'retention']],
   [/^async (?:alone|promoted)$|^single\+standby filled$/, 2, ['lose-log', 'replace', 'restore']],

@@ -113,6 +113,9 @@ describe('a standby is ready only if it can take over', () => {
   history('raft+standby', 'switched', ['stop a1', 'stop a2', 'switch to a'])
   history('sync+standby', 'switched', ['shorten the retention of a1 for a while'])
   history('sync+standby', 'switched', ['delete config of b0'])
+  history('raft+standby', 'switched', ['give a0 an empty volume', 'switch to a'])
+  history('witness+standby', 'switched', ['give a0 an empty volume', 'switch to a'])
+  history('raft+standby', 'switched', ['stop a1', 'switch to a'])
   history('single+standby', 'after a disaster', ['start a0', 'undo at a'])
 })
 

@@ -1,4 +1,4 @@
-import { leaveRaftGroup } from '@apogee/ha'
+import { forgetRaftGroup, leaveRaftGroup } from '@apogee/ha'
 import { readApacheQueues } from '@apogee/store'
 import { FenceLog } from './admin/fence/fence-log.ts'
 import { GroupChanges } from './admin/fence/group-changes.ts'
@@ -90,10 +90,10 @@ export async function storeServices(
   let base: BaseServices | null = null
   let users: BrokerUsers | null = null
   try {
-    if (opened.raftTables === null) {
-      const folder = raftFolder(memory.config.values.storePathRootDir)
-      leaveRaftGroup(folder, deps.env.disk, opened.report.end)
-    }
+    const { dropsRaftState, promotion } = memory.siteFile.state
+    const folder = raftFolder(memory.config.values.storePathRootDir)
+    if (opened.raftTables === null) leaveRaftGroup(folder, deps.env.disk, opened.report.end)
+    else if (promotion !== '' && dropsRaftState) forgetRaftGroup(folder, deps.env.disk)
     pruneDivergedTails(opened.store.options.root, { disk: deps.env.disk, log: deps.log })
     base = baseServices(memory, opened, deps)
     if (base.rehearsal !== null) await checkRehearsalAddress(base, base.rehearsal)

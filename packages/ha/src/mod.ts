@@ -28,6 +28,7 @@ export { RaftNode } from './raft/raft-node.ts'
 export { addMemberCommand } from './raft/raft-problems.ts'
 export { checkRaftState, RAFT_STATE_MIRROR } from './raft/state-copies.ts'
 export {
+  forgetRaftGroup,
   isInRaftGroup,
   type LastPart,
   lastPartOf,

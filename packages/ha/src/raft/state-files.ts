@@ -217,6 +217,18 @@ export function leaveRaftGroup(folder: string, disk: Disk, end: number): void {
   if (stored !== null && stored.alone !== alone) files.save({ ...stored, alone })
 }
 
+/**
+ * Removes the state of a store that founds a new group or joins it. The members remember different parts of the old group,
+ * or nothing, so its terms could rank another log above the founder's. Throws a DiskError.
+ */
+export function forgetRaftGroup(folder: string, disk: Disk): void {
+  const paths = [statePath(folder, 0), statePath(folder, 1), mirrorPath(folder)]
+  for (const path of paths.filter((one) => disk.exists(one))) {
+    disk.remove(path)
+    disk.syncDirectory(path.slice(0, path.lastIndexOf('/')))
+  }
+}
+
 /** Whether the broker was a member of its group when it ran last. Throws a DiskError. */
 export function isInRaftGroup(folder: string, disk: Disk): boolean {
   const found = new StateFiles(folder, disk).load()

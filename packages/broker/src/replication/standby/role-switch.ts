@@ -255,6 +255,8 @@ export class RoleSwitch {
       before: { epoch: state.epoch, previousEpoch: state.previousEpoch, forkAt: state.forkAt },
       forkAt,
       standbyEnd: forkAt,
+      // All members must do the same.
+      dropsRaftState: peers.local.every(({ note }) => !note || note.place !== undefined),
       ownFrom: -1,
       group: state.group || this.newGroup(state),
     }))

@@ -70,7 +70,14 @@ test('a standby stays a standby when another site has switched', () => {
 })
 
 test('a broker takes the role of a broker of its own site that knows a later switch', () => {
-  const promoted = { ...SWITCH, role: 'primary', otherSites: [], promotion: 'replica', ownFrom: -1 }
+  const promoted = {
+    ...SWITCH,
+    role: 'primary',
+    otherSites: [],
+    dropsRaftState: false,
+    promotion: 'replica',
+    ownFrom: -1,
+  }
   deepEqual(change({ role: 'standby' }, SWITCH, true), promoted)
   const note = { ...SWITCH, role: 'standby', otherSites: ['c:9876'] } as const
   deepEqual(change({}, note, true), { ...note, isSeeded: true, ownFrom: 500 })

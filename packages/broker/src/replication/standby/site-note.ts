@@ -12,7 +12,9 @@ import {
 
 const NOTE_BYTES_MAX = 16 << 10
 
-export interface SiteNote extends Switch, Pick<SiteState, 'before' | 'otherSites' | 'role'> {
+export interface SiteNote
+  extends Switch,
+    Pick<SiteState, 'before' | 'dropsRaftState' | 'otherSites' | 'role'> {
   readonly address: string
   /** The NameServers of the sender's site. */
   readonly site: string
@@ -145,7 +147,10 @@ export function changeFor(
   )
   const change = { epoch, forkAt, previousEpoch, before, role, otherSites }
   if (role === own.role) return change
-  if (role === 'primary') return { ...change, promotion: 'replica', ownFrom: -1 }
+  if (role === 'primary') {
+    const dropsRaftState = note.dropsRaftState === true
+    return { ...change, dropsRaftState, promotion: 'replica', ownFrom: -1 }
+  }
   return { ...demotion(own, note, otherSites), before }
 }
 

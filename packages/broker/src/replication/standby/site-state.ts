@@ -29,6 +29,8 @@ export interface FollowedSite {
 
 export interface SiteState extends Switch {
   readonly followed?: FollowedSite | undefined
+  /** Whether the members drop their Raft state when they follow this site's latest promotion. Apogee 0.9.0 does not. */
+  readonly dropsRaftState?: boolean | undefined
   /** On a primary: an offset up to which the other site has had the log. */
   readonly standbyEnd?: number | undefined
   /** The switch before the latest one, for brokers that have missed both. */

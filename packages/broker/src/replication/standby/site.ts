@@ -279,6 +279,7 @@ export class Site {
       isSwitching: this.roles.isSwitching,
       source: this.source.address,
       sourceFailure: this.source.isMaster ? (this.source.problem?.message ?? '') : '',
+      dropsRaftState: siteFile.state.dropsRaftState,
       stateVersion: topics.dataVersion.stateVersion,
       followed: isSameSite && standby === null ? followed : undefined,
       expectedSite: isListed && !isSameSite ? followed?.site : undefined,

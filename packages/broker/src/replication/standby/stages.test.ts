@@ -155,3 +155,23 @@ test('a new member takes the retention that its site has inherited', async () =>
   equal(await adopts(new SiteScene(), { role: 'standby' }), false)
   equal(await adopts(new SiteScene({ followed: { ...FOLLOWED } })), false)
 })
+
+test('a founder drops its Raft state only if no member runs an earlier version', async () => {
+  for (const [place, drops] of [
+    ['n1', true],
+    [undefined, false],
+  ] as const) {
+    const it = new SiteScene(STANDBY)
+    Object.assign(it.peers, { local: [{ note: null }, { note: { place } }] })
+    await it.outcome(it.roles.promote(true))
+    equal(it.state.dropsRaftState, drops)
+    const member = new SiteScene({ ...STANDBY, dropsRaftState: !drops })
+    await member.outcome(
+      member.roles.learn(
+        noteOf({ epoch: 9, forkAt: LOG_END, dropsRaftState: drops || undefined }),
+        true,
+      ),
+    )
+    deepEqual([member.state.promotion, member.state.dropsRaftState], ['replica', drops])
+  }
+})
