@@ -211,7 +211,9 @@ for (const shape of ['raft', 'witness', 'pair'] as const)
     for (const one of others) one.hold('kill')
     await refusesSwitch(scene, NotReady.NO_QUORUM)
     others[0]!.release()
-    await switches(scene)
+    await scene.waitUntil('it runs', () => others[0]!.isUp)
+    deepEqual((await scene.admin(scene.b).standby.switch()).problems, [])
+    equal(await scene.send(scene.b.master!), 0)
   })
 
 scenario('a full disk is not ready, even before the store has noticed', 'master', async (scene) => {

@@ -3,11 +3,13 @@ import { NotReady, type SiteProblem, type StandbyLag, withoutSettings } from '@a
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { inParallel } from '../answers.ts'
+import { wait } from '../wait.ts'
 import { judgeOlderStandby } from './older-standby.ts'
 import {
   liveNames,
   readOtherSites,
   readSite,
+  type Site,
   type SiteBroker,
   type SiteSelection,
 } from './sites.ts'
@@ -59,6 +61,7 @@ export interface NamePlan {
 
 /** Applications are waiting, so a site that no standby reaches gets little time to respond. */
 const LOST_SITE_TIMEOUT_MS = 1500
+const SETTLE_MS = 2500
 const REJECTING: readonly string[] = [
   NotReady.READ_ONLY,
   NotReady.REJECTS_SENDS,
@@ -70,7 +73,7 @@ export async function planSwitch(
   transport: AdminTransport,
   options: SwitchPlanOptions,
 ): Promise<{ plan: SwitchPlan; names: NamePlan[] }> {
-  const local = await readSite(transport, options)
+  const local = await readSettledSite(transport, options)
   const warnings = local.problems.map(({ message }) => message)
   if (local.brokers.every(({ site }) => site === null)) {
     const obstacles = ['no selected broker at these NameServers responds as a standby or has one']
@@ -96,6 +99,20 @@ export async function planSwitch(
     warnings: [...unchecked, ...warnings, ...names.flatMap((one) => one.warnings)],
   }
   return { plan, names }
+}
+
+/** Standbys that have just started do not know of each other yet. */
+async function readSettledSite(
+  transport: AdminTransport,
+  options: SwitchPlanOptions,
+): Promise<Site> {
+  const first = await readSite(transport, options)
+  const lacksQuorum = first.brokers.some(
+    ({ site }) => site?.source && site.notReady?.some(({ code }) => code === NotReady.NO_QUORUM),
+  )
+  if (!lacksQuorum) return first
+  await wait(transport.clock, SETTLE_MS)
+  return await readSite(transport, options)
 }
 
 export function requireUnblocked({ obstacles }: SwitchPlan): void {

@@ -1,3 +1,4 @@
+import { NotReady } from '@apogee/protocol'
 import type { BrokerNode } from '../nodes/broker-node.ts'
 
 /**
@@ -89,6 +90,10 @@ export function areStandbysCurrent(brokers: readonly BrokerNode[]): boolean {
     const source = master.site.status()
     if (own.switchedAtMs !== source?.switchedAtMs) return false
     if (own.role === 'primary') return true
+    if (
+      [own, source].some(({ notReady }) => notReady?.some(({ code }) => code === NotReady.BEHIND))
+    )
+      return false
     const isKnown = source.standbys.some(
       ({ address, isConnected }) => isConnected && address === node.address,
     )

@@ -135,7 +135,7 @@ const SITES: readonly (readonly [string, Partial<SiteFacts>, ...string[]])[] = [
   [
     'a slave of an unready master',
     { place: 'slave', colleagues: [{ ...colleague('master'), notReady: problems(INCOMPLETE) }] },
-    INCOMPLETE,
+    BEHIND,
   ],
 ]
 
@@ -155,13 +155,13 @@ test('the reasons fit into a note, and show where they are cut', () => {
   equal(notReadyOf({ ...ALONE, defects: problems(...'abcdefghijk'.split('')) }).length, 8)
 })
 
-test('a slave repeats the reasons of its master that it does not have itself', () => {
-  const master = { ...colleague('master'), notReady: problems(BEHIND, SETTINGS) }
+test('a slave that is behind does not repeat that for its master', () => {
+  const master = { ...colleague('master'), notReady: problems(SETTINGS) }
   const facts = {
     ...ALONE,
     place: 'slave',
-    defects: problems(BEHIND),
+    defects: problems(BEHIND, READ_ONLY),
     colleagues: [colleague('slave'), master],
   }
-  deepEqual(notReadyOf(facts), problems(BEHIND, SETTINGS))
+  deepEqual(notReadyOf(facts), problems(BEHIND, READ_ONLY))
 })

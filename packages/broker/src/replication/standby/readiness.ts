@@ -110,8 +110,10 @@ function behindOf({ isRepairing, lagMs, outdated }: StandbyFacts): SiteProblem[]
 function ofMaster(colleagues: readonly Colleague[]): readonly SiteProblem[] {
   const message =
     'it is configured as a slave, and the standby that would be its master is down or runs Apogee 0.9.0'
-  const master = colleagues.find(({ place }) => place === 'master')
-  return master?.notReady ?? [{ code: NotReady.NOT_PROMOTABLE, message }]
+  const reasons = colleagues.find(({ place }) => place === 'master')?.notReady
+  if (reasons === undefined) return [{ code: NotReady.NOT_PROMOTABLE, message }]
+  // That standby shows the details itself, and its last note may be older than this one's start.
+  return reasons.length === 0 ? [] : [behind('the standby that would be its master is not ready')]
 }
 
 function quorumOf(
