@@ -29,13 +29,12 @@ export function siteAwareCommand(command: AdminCommand): AdminCommand {
         : result
     return output.catch(fail)
   }
-  const { loss } = command
-  if (loss === undefined) return { ...command, run }
+  if (command.loss === undefined) return { ...command, run }
   return {
     ...command,
     run,
     loss: (context, options) =>
-      loss(context, options).catch(async (error: unknown) => {
+      command.loss!(context, options).catch(async (error: unknown) => {
         throw await withPrimarySite(context.transport, error, wordsOf(command, options))
       }),
   }

@@ -10,7 +10,7 @@ export interface SiteFacts extends OtherSite {
   readonly context: CommandContext
   readonly options: OptionValues
   /** Returns the same command for the other site, with `changes` to its options. */
-  again(changes?: OptionValues): string
+  readonly again: (changes?: OptionValues) => string
 }
 
 /** Returns what remains to be done at the other site after a command has succeeded; null if nothing does. */
@@ -88,7 +88,7 @@ async function serverPassword({
   nameservers,
   options,
 }: SiteFacts): Promise<string | null> {
-  const { user } = options
+  const user = String(options['user'])
   const { results } = await tryEach(['site'], String, () => context.admin.access.status())
   const servers = results.flatMap((one) => one.results)
   if (!servers.some(({ status }) => status.innerUser === user)) return null

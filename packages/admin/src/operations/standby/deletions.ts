@@ -123,7 +123,7 @@ async function readRecorded(transport: AdminTransport, address: string): Promise
     new Map(
       pages
         .flatMap((page) => page[table])
-        .map(([name, at]) => [String(name), Number(Array.isArray(at) ? at[0] : at)]),
+        .map(([name, at]) => [name as string, Number(Array.isArray(at) ? at[0] : at)]),
     )
   return { topics: tableOf('topics'), groups: tableOf('groups') }
 }
