@@ -83,6 +83,17 @@ describe('offsets and deletions stay', () => {
   ])
   history('single+standby', 'filled', ['give a0 an empty volume', 'send'], { keepsMaster: false })
   history('async', 'aged', ['kill a0', 'consume'])
+  history(
+    'witness',
+    'degraded',
+    [
+      'send',
+      'cut the links of a0',
+      'put back the older commitlog of a1',
+      "give a0 a copy of its peer's store",
+    ],
+    { seed: 12154 },
+  )
   history('async', 'filled', [
     'kill a0',
     'restore the backup on a1',

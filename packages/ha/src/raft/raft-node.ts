@@ -498,9 +498,11 @@ export class RaftNode implements NodeHost {
         if (this.records.save(this.core)) this.copy.startAt(action.offset)
         this.tablesChanged()
         break
-      case 'lead':
-        this.roles.beginTerm(action.term, this.nowMs, this.env.clock.wallMs())
+      case 'lead': {
+        const { hasAcceptedLoss } = this.admission.witnesses
+        this.roles.beginTerm(action.term, this.nowMs, this.env.clock.wallMs(), hasAcceptedLoss)
         break
+      }
       case 'change':
         this.records.appendMembers(action.members)
         break

@@ -99,10 +99,16 @@ export class RaftRecords {
   }
 
   /** Begins a term of this node as the leader. Once the record is committed, so is everything before it. */
-  appendTerm(term: number, leader: NodeId, nowMs: number, wallMs: number): void {
+  appendTerm(
+    term: number,
+    leader: NodeId,
+    nowMs: number,
+    wallMs: number,
+    hasAcceptedLoss: boolean,
+  ): void {
     const { core, raftLog } = this.deps
     // The commit of this record ends the members' doubt, so a later leader could not tell that there was a loss.
-    const loss = mayLackCommits(core) ? { lossAtMs: wallMs } : {}
+    const loss = hasAcceptedLoss || mayLackCommits(core) ? { lossAtMs: wallMs } : {}
     const about = JSON.stringify({ term, leader, voters: core.members.voters, ...loss })
     if (raftLog.append(Buffer.from(`term\n${about}`))) return
     core.setFit(false, nowMs, 'the commit log of this member is not writable')

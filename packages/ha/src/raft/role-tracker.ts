@@ -80,12 +80,12 @@ export class RoleTracker {
   }
 
   /** Appends the first record of a term that this node has won. */
-  beginTerm(term: number, nowMs: number, wallMs: number): void {
+  beginTerm(term: number, nowMs: number, wallMs: number, hasAcceptedLoss: boolean): void {
     const { id, raftLog, records } = this.deps
     assert(this.role === 'leader' && term === this.term, 'a term begins without its leader', term)
     assert(!this.isLeading, 'a leader serves before its term has begun', term)
     this.ledEnd = raftLog.replication.appended
-    records.appendTerm(term, id, nowMs, wallMs)
+    records.appendTerm(term, id, nowMs, wallMs, hasAcceptedLoss)
   }
 
   /** On the leader: tells the core what has been written since the last call. */

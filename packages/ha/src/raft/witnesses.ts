@@ -92,6 +92,10 @@ export class Witnesses {
     this.acceptsUntilMs = this.deps.clock.monotonicMs() + ACCEPTED_MS
   }
 
+  get hasAcceptedLoss(): boolean {
+    return this.deps.clock.monotonicMs() < this.acceptsUntilMs
+  }
+
   /** A standalone term would win the vote of a witness even if it follows a stale log, so this member must hold back. */
   get obstacle(): string | null {
     const { clock, core } = this.deps
