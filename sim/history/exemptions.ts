@@ -75,6 +75,12 @@ const EXEMPTIONS: readonly Exemption[] = [
       brokers.every(({ services }) => services?.siteFile.state.epoch === 0),
   },
   {
+    allows: 'a pending repair is reported',
+    reason:
+      'A broker whose log was deleted cannot know that the other copies were deleted too, until it has asked.',
+    applies: ({ ledger }) => ledger.has('emptied'),
+  },
+  {
     allows: 'a deleted message is served',
     reason:
       'The record of the deletion has expired with the messages, which the operator has then put back.',

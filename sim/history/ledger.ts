@@ -26,6 +26,7 @@ export interface Sent {
  * - `failover`: a replica or site took over that may have lagged.
  * - `promotion`: that was a site.
  * - `replica commit`: a consumer has committed an offset at a broker that was not the master.
+ * - `emptied`: the operator has deleted the logs of all brokers.
  * - `kill`: a server ended without saving its tables.
  * - `early retention`: the operator has shortened the retention of one broker.
  * - `short standby`: that broker was a standby.
@@ -42,6 +43,7 @@ export type Circumstance =
   | 'failover'
   | 'promotion'
   | 'replica commit'
+  | 'emptied'
   | 'kill'
   | 'early retention'
   | 'short standby'

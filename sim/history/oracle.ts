@@ -63,8 +63,12 @@ export class Oracle {
 
   /** Rule 3: nothing is reported on an intact store. */
   checkAlarms(texts: readonly string[]): void {
-    if (texts.length > 0 && !this.scene.ledger.has('fault', 'rollback'))
-      this.violate({ rule: 'truth', text: 'an intact store is reported' }, texts[0]!)
+    for (const text of this.scene.ledger.has('fault', 'rollback') ? [] : texts) {
+      const subject = text.startsWith('has not yet repaired')
+        ? 'a pending repair'
+        : 'an intact store'
+      this.violate({ rule: 'truth', text: `${subject} is reported` }, text)
+    }
   }
 
   /** Rule 4: the members of a group have different logs only if they had two writers, or if a store was changed. */

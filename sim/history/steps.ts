@@ -129,6 +129,7 @@ const CLUSTER_STEPS: readonly Step[] = [
       for (const { volume } of scene.brokers)
         for (const name of ['commitlog', 'consumequeue', 'index']) volume.remove(`${ROOT}/${name}`)
       scene.ledger.expireAll()
+      scene.ledger.note('emptied')
       for (const server of scene.servers) server.resume()
     },
   },
