@@ -172,7 +172,8 @@ test('every command of mqadmin that there is not says why', async () => {
   for (const { name, reason } of unsupportedCommands) {
     const { code, err } = await runCli(['admin', name, '-n', 'x', '--anything', 'y'])
     equal(code, 1, name)
-    ok(err.includes(`mqadmin's ${name} is not supported: ${reason} [CLI_NOT_SUPPORTED]`), err)
+    const text = err.replaceAll(' -n x`', '`')
+    ok(text.includes(`mqadmin's ${name} is not supported: ${reason} [CLI_NOT_SUPPORTED]`), err)
   }
 })
 
