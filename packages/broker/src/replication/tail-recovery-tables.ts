@@ -65,7 +65,10 @@ export async function recoverTablesFromSlave(
   } else if (standing === 'equal') return false
   owners.repairs.keepEdits()
   const deletions = records?.topics ?? topics.deletions
-  mergeTopics(owners, { ...topics, deletions }, slaveWins || lacks('topics'), isReplaced)
+  // A promoted slave has the later tables, but has not seen the deletions in the tail that it has just recovered.
+  if (slaveWins || lacks('topics') || standing === 'older')
+    applyDeletions(owners, { ...topics, deletions })
+  mergeTopics(owners, topics, slaveWins || lacks('topics'), isReplaced)
   if (isNewer(topics.version, loaded)) dropRevivedTopics(owners, { ...topics, deletions })
   if (lacks('deletedTopics')) restoreDeletions(owners, deletions)
   // After a deletion of which the slave has not heard, its offsets count messages of the deleted topic.
@@ -123,19 +126,25 @@ function mergeGroups(
   groups.take(rows.values(), new Map([...own, ...forbidden]))
 }
 
-/** A topic that the slave lacks stays, unless the slave knows of its deletion or an operator has chosen the slave. */
-function mergeTopics(
+function applyDeletions(
   { deleted, offsets, topics }: TailRecoveryOwners,
-  { deletions, rows, version }: FetchedTable<TopicConfig>,
-  slaveWins: boolean,
-  isReplaced: boolean,
+  { deletions, rows }: FetchedTable<TopicConfig>,
 ): void {
-  for (const [topic, end] of slaveWins ? deletions : []) {
+  for (const [topic, end] of deletions) {
     if (end <= (deleted.endOf(topic) ?? -1)) continue
     deleted.add(topic, end)
     offsets.cleanOffsetByTopic(topic)
     if (!rows.has(topic)) topics.delete([topic])
   }
+}
+
+/** A topic that the slave lacks stays, unless the slave knows of its deletion or an operator has chosen the slave. */
+function mergeTopics(
+  { deleted, topics }: TailRecoveryOwners,
+  { rows, version }: FetchedTable<TopicConfig>,
+  slaveWins: boolean,
+  isReplaced: boolean,
+): void {
   if (isReplaced) {
     const names = [...topics.all()].map(({ topicName }) => topicName)
     topics.delete(names.filter((name) => !rows.has(name) && !topics.isSystemTopic(name)))
