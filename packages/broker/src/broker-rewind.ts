@@ -32,13 +32,17 @@ export async function rewindProgress(
   }
 
   const committed = decodeTable(ConsumerOffsetSerializeWrapper, consumerOffset).offsetTable
+  const pulledFrom = new Map(
+    saved.broadcasts.map(([topic, queueId, offset]) => [`${queueId} ${topic}`, offset]),
+  )
   for (const { group, offsets: queues, topic } of offsets.all()) {
     const isSystem = topics.isSystemTopic(topic)
     // The offset of a revive queue is that of its last finished record.
     const lag = isReviveTopic(topic) ? 1 : 0
     for (const [queueId, now] of Array.from(queues.entries())) {
-      // A group that had no offset yet may have chosen to start at the end.
-      const then = committed.get(`${topic}@${group}`)?.get(queueId) ?? (isSystem ? -lag : now)
+      // A group that had no offset yet may have chosen to start at the end, unless such a group has pulled from earlier.
+      const start = isSystem ? -lag : (pulledFrom.get(`${queueId} ${topic}`) ?? now)
+      const then = committed.get(`${topic}@${group}`)?.get(queueId) ?? start
       const first = then < now ? firstSkipped(topic, queueId, then + lag) - lag : now
       if (first >= now) continue
       if (first < 0) queues.delete(queueId)

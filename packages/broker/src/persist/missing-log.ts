@@ -20,7 +20,7 @@ type QueuePosition = readonly [topic: string, queueId: number, offset: number]
 type SavedTables = Partial<Record<(typeof TABLES)[number], string>>
 
 export interface SavedProgress extends SavedTables {
-  /** For each queue, the lowest offset from which a broadcast consumer may have skipped. They commit no offsets. */
+  /** For each queue, the lowest offset from which a consumer without a committed offset may have skipped. */
   readonly broadcasts: readonly QueuePosition[]
 }
 
@@ -47,7 +47,7 @@ export class MissingLog {
     return this.ranges.length === 0
   }
 
-  /** Records that a broadcast consumer is moved on from `offset`. */
+  /** Records that a broadcast consumer, or a group without an offset, is moved on from `offset`. */
   broadcastSkips(topic: string, queueId: number, offset: number): void {
     const key = `${queueId} ${topic}`
     if (this.isEmpty || offset >= (this.broadcasts.get(key)?.[2] ?? Infinity)) return

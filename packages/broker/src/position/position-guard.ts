@@ -300,10 +300,13 @@ export class PositionGuard {
   served(group: string, topic: string, queueId: number, offset: number, next: number): void {
     const reader = this.readerOf(group, topic, queueId)
     if (reader === null) return
-    const { consumers, missingLog, store } = this.deps
-    if (!missingLog.isEmpty && next > offset && consumers.get(group)?.isBroadcasting === true) {
+    const { consumers, missingLog, offsets, store } = this.deps
+    if (!missingLog.isEmpty && next > offset) {
+      const hasNoOffset =
+        consumers.get(group)?.isBroadcasting === true ||
+        offsets.queryOffset(group, topic, queueId) < 0
       const maySkip = store.lacksRecords || offset < store.minOffset(topic, queueId)
-      if (maySkip) missingLog.broadcastSkips(topic, queueId, offset)
+      if (hasNoOffset && maySkip) missingLog.broadcastSkips(topic, queueId, offset)
     }
     if (offset > reader.to) {
       // A replica that is behind lets the consumer wait beyond its end, which says nothing about the position.
