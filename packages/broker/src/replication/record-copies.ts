@@ -1,6 +1,7 @@
 import { isMalformed, readInt32 } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
+  ClusterInfo,
   CopyRangeResponseHeader,
   decodeHeader,
   encodeHeader,
@@ -17,7 +18,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import { isOfOtherReplicaSet } from '../peers/addressee.ts'
-import { queryMembers } from '../peers/queries.ts'
+import { query, queryMembers } from '../peers/queries.ts'
 import type { RaftMember } from './raft/raft-member.ts'
 import { type ReplicaState, UNNAMED } from './replica-state.ts'
 import type { SiteFile } from './standby/site-state.ts'
@@ -139,7 +140,9 @@ export class RecordCopies {
       (address) => answered.get(address) !== true,
     )
     const unlisted = this.unlistedCount(header.offset, holders, [...standbys, ...former])
-    return { copy, silent: silent.length + unlisted }
+    const missing =
+      silent.length + unlisted || (await this.absentAtOtherSite(standbys.length + former.length))
+    return { copy, silent: missing }
   }
 
   /** Resolves to null when the broker does not answer, or cannot look for the record now. */
@@ -187,6 +190,23 @@ export class RecordCopies {
         .slice(0, SLAVES_MAX)
         .map(([, address]) => address)
     return { standbys: addresses(true), former: addresses(false) }
+  }
+
+  /** Returns how many brokers the other site's NameServer remembers beyond the registered ones. */
+  private async absentAtOtherSite(registered: number): Promise<number> {
+    const request = {
+      code: RequestCode.GET_BROKER_CLUSTER_INFO,
+      fields: new Map([['withAbsent', 'true']]),
+    }
+    for (const nameServer of this.otherSites.flatMap(nameServers)) {
+      const info = await query(this.deps.client, nameServer, request, ClusterInfo, TIMEOUT_MS)
+      if (info === null) continue
+      return Math.max(
+        0,
+        (info.knownBrokers?.get(this.config.values.brokerName)?.replicas ?? 0) - registered,
+      )
+    }
+    return 0
   }
 
   private get isSlave(): boolean {

@@ -278,7 +278,7 @@ export class RaftMember {
   discardLogFor(brokerId: number): string | null {
     const ids = Object.keys(this.node.admission.problems.diverged)
     if (!ids.some((id) => followerId(id) === brokerId)) {
-      return `no divergence is known between the commit logs of this broker and n${brokerId - 1}`
+      return `no divergence is known between the commit logs of this broker and n${brokerId - 1}. If that member still reports one, stop this broker, move its store aside, and start it with an empty one`
     }
     // Other members that give up their logs must not copy this one meanwhile.
     this.node.stop()
