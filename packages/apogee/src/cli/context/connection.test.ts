@@ -62,6 +62,15 @@ test('the context in use signs when -n or NAMESRV_ADDR names its own NameServers
   equal(resolveConnection({ namesrvAddr: 'dev' }, {}, () => withTls).credentials, null)
 })
 
+test('the only context with the NameServers of -n signs, so that advice for another site can be pasted', () => {
+  const other = { nameservers: ['site-b:9876'], accessKey: 'b-key', secretKey: 'b-secret' }
+  const keyWith = (more: object): string | undefined => {
+    const file = { current: 'dev', contexts: { ...FILE.contexts, ...more } }
+    return resolveConnection({ namesrvAddr: 'site-b:9876' }, {}, () => file).credentials?.accessKey
+  }
+  deepEqual([keyWith({ other }), keyWith({ other, second: other })], ['b-key', undefined])
+})
+
 test('keys of the environment win, and come in pairs', () => {
   const keys = { APOGEE_ACCESS_KEY: 'a', APOGEE_SECRET_KEY: 'b' }
   deepEqual(resolveConnection({}, keys, load).credentials, { accessKey: 'a', secretKey: 'b' })

@@ -107,13 +107,21 @@ function contextToUse(
   throw new CliError(CliErrorCode.CONTEXT_NOT_FOUND, `unknown context ${name}`, details)
 }
 
-/** Returns the context in use if it has all these NameServers. One with TLS is left out, lest its keys go in plain text. */
+/**
+ * Returns a context that has all these NameServers, preferably the one in use. One with TLS is left out, lest its keys go in
+ * plain text.
+ */
 function ownerOf(nameservers: readonly string[], load: () => Contexts): Context | undefined {
   try {
     const { contexts, current } = load()
-    const context = current === null ? undefined : contexts[current]
-    const isOwner = nameservers.every((address) => context?.nameservers.includes(address))
-    return isOwner && context?.tls === undefined ? context : undefined
+    const owners = Object.entries(contexts).filter(
+      ([, context]) =>
+        context.tls === undefined &&
+        nameservers.every((address) => context.nameservers.includes(address)),
+    )
+    // Several contexts for one cluster are different users, and choosing one could exceed the caller's intent.
+    const [owner] = owners.length === 1 ? owners : owners.filter(([name]) => name === current)
+    return owner?.[1]
   } catch {
     // A call that names its NameServers works although the file of contexts is damaged.
     return undefined
