@@ -57,6 +57,7 @@ export async function followAdvice(
   if (refusing.length > 0) return null
   const findings = await doctor(history)
   history.oracle.checkFindings(findings)
+  if (findings.some(({ text }) => text.includes('swap the roles'))) await swapRoles(history)
   for (const [words, remedy] of [...REMEDIES, ...(isLastResort ? LAST_RESORTS : [])]) {
     const finding = findings.find(({ text }) => words.test(text))
     if (finding === undefined) continue
@@ -88,7 +89,7 @@ function remedyRefusal(server: Server): void {
   else throw new Breach(`advice: the refusal of ${server.name} has no remedy: ${code} ${message}`)
 }
 
-function serverOf({ scene }: History, { target }: Finding): Server {
+function serverOf({ scene }: History, { target }: Pick<Finding, 'target'>): Server {
   return scene.servers.find(({ node }) => target.endsWith(node.address))!
 }
 
@@ -100,7 +101,7 @@ const restart: Remedy = (history, finding) =>
   history.scene.whileStopped(serverOf(history, finding), () => {})
 
 /** The operator moves the store aside, so its messages are still somewhere, but no server can serve them. */
-function startEmpty(history: History, finding: Finding): Promise<void> {
+function startEmpty(history: History, finding: Pick<Finding, 'target'>): Promise<void> {
   const server = serverOf(history, finding)
   return history.scene.whileStopped(server, () => server.volume.remove(ROOT))
 }
@@ -124,6 +125,21 @@ function hasOnlyStandbys({ scene }: History): boolean {
   )
 }
 
+/** Does nothing unless only a standby that is configured as a slave has the messages. */
+async function swapRoles(history: History): Promise<void> {
+  const { scene } = history
+  const isSeeded = ({ services }: Server): boolean => services?.siteFile.state.isSeeded === true
+  const seeded = scene.brokers.filter(isSeeded)
+  if (!hasOnlyStandbys(history) || seeded.length !== 1 || seeded[0]!.values.brokerRole !== 'SLAVE')
+    return
+  const pair = scene.at('a')
+  const roles = pair.map(({ values: { brokerId = 0, brokerRole } }) => ({ brokerId, brokerRole }))
+  await scene.stop(...pair)
+  for (const server of pair) Object.assign(server.values, roles.pop())
+  for (const server of pair) server.resume()
+  await scene.calm()
+}
+
 const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [
     /resolve-divergence -b (\S+) --keep master` or/,
@@ -142,6 +158,11 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
       return history.scene
         .admin(site)
         .groupDivergences.resolve(name!, (history.keepsMaster ? null : second) ?? first!)
+        .catch((error: Error) => {
+          const [, target] = /^(\S+) returned .* move its store aside/.exec(error.message) ?? []
+          if (target === undefined) throw error
+          return startEmpty(history, { target })
+        })
     },
   ],
   [

@@ -45,9 +45,8 @@ const EXEMPTIONS: readonly Exemption[] = [
   {
     allows: 'a consumer has skipped messages',
     reason:
-      'The operator has supplied an offset table from before the recreation of the topic, after deleting the files that tell it from a hand-written one.',
-    applies: ({ ledger }, { consumer }) =>
-      consumer === 'restarted' && ledger.has('older offsets') && ledger.has('no config'),
+      'The operator has supplied an offset table from before the recreation of the topic or the store, after deleting the files that tell it from a hand-written one.',
+    applies: ({ ledger }) => ledger.has('older offsets') && ledger.has('no config'),
   },
   {
     allows: 'a consumer has skipped messages',

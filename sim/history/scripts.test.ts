@@ -83,6 +83,13 @@ describe('offsets and deletions stay', () => {
   ])
   history('single+standby', 'filled', ['give a0 an empty volume', 'send'], { keepsMaster: false })
   history('async', 'aged', ['kill a0', 'consume'])
+  history('single', 'aged', ['unmount the log of a0', 'consume'], { seed: 13212 })
+  history('async', 'alone', ['recreate the topic', 'send', 'promote a1'])
+  history('async+standby', 'after a disaster', [
+    'flip a bit in the middle message of b0',
+    'put back the older commitlog of a1',
+    'start a1',
+  ])
   history(
     'witness',
     'degraded',
@@ -132,6 +139,11 @@ describe('a standby is ready only if it can take over', () => {
 
 describe('the old site rejoins after a disaster', () => {
   history('raft+standby', 'after a disaster', ['restore the backup on a0'])
+  history('async+standby', 'after a disaster', [
+    'start a1',
+    'give a0 an empty volume',
+    'give b0 an empty volume',
+  ])
   history('async+standby', 'after a disaster', ['delete config of a1'])
   history('raft+standby', 'after a disaster', ['send', 'delete the last log file of b0'])
   history('witness+standby', 'after a disaster', ["give a0 a copy of its peer's store"])

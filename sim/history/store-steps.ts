@@ -43,7 +43,7 @@ const TABLES = [
 const REVERTED: Readonly<Record<string, readonly Circumstance[]>> = {
   commitlog: ['gap', 'older log'],
   consumequeue: ['forgotten'],
-  config: ['forgotten'],
+  config: ['forgotten', 'older offsets'],
   'config/consumerOffset.json': ['forgotten', 'older offsets'],
 }
 
@@ -128,7 +128,7 @@ const VOLUME_CHANGES: readonly Change[] = [
   {
     text: 'give % an empty volume',
     kind: 'replace',
-    circumstances: ['rollback'],
+    circumstances: ['rollback', 'no config'],
     isPossible: isMounted,
     apply: ({ volume }) => volume.remove(ROOT),
   },
