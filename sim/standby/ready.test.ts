@@ -407,3 +407,23 @@ scenario(
   },
   SMALL_FILES,
 )
+
+scenario(
+  "a corrected standby does not offer another cluster's messages for a resend",
+  'master',
+  async (scene) => {
+    const master = await scene.ready()
+    await startStaging(scene, master)
+    await scene.restart(scene.standby, { standbyOf: '10.3.1.1:9876' })
+    await scene.waitUntil('it has copied staging', () => countAt(scene.standby) === 6)
+    await scene.sleep(3000)
+    await scene.restart(scene.standby, { standbyOf: '10.1.1.1:9876' })
+    await scene.problem(scene.standby, 'STANDBY_DIVERGED')
+    const { message } = statusOf(scene.standby)!.problem!
+    match(message, /standbyOf was 10.3.1.1:9876 before.*move its store aside/)
+    deepEqual(
+      [message.includes('--accept-loss'), servicesOf(scene.standby).countOpenTails()],
+      [false, 0],
+    )
+  },
+)

@@ -78,7 +78,9 @@ export async function confirmationOf(
   const transport = context.transport.scoped()
   const scoped = { ...context, transport, admin: new Admin(transport) }
   const loss = await (command.loss?.(scoped, options) ?? command.damage?.(options) ?? null)
-  if (loss === null || NEEDS_NO_MASTER.test(String(command.path))) return loss
+  const needsNoMaster =
+    NEEDS_NO_MASTER.test(String(command.path)) || options['updateAllBroker'] === true
+  if (loss === null || needsNoMaster) return loss
   const brief = transport.sparing(PREVIEW_TIMEOUT_MS)
   // The scope records the missed brokers. Any other failure is reported when the command runs.
   const isDlq = command.path?.[0] === 'dlq'

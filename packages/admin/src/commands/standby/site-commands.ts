@@ -138,7 +138,7 @@ function overruleTexts(steps: readonly SwitchStep[]): string[] {
     .filter(({ overrules }) => overrules)
     .map(
       ({ brokerName }) =>
-        `${brokerName} stays the primary here. If the other site has been promoted, it becomes a standby at the next contact, and sets its new messages aside`,
+        `${brokerName} stays the primary here. The other site becomes its standby at the next contact, and sets aside the messages that only it has`,
     )
 }
 
@@ -149,7 +149,10 @@ function skippedTexts({ skipped }: SwitchPlan): string[] {
 /** Returns the losses of a switch, and what remains to be done. */
 export function switchWarnings({ results, standbyOf, warnings }: SwitchResult): string[] {
   const hasSwitched = results.some(({ action }) => action === 'switch' || action === 'promote')
-  const advice = hasSwitched ? [`if you have not yet done so, ${standbyOfAdvice(standbyOf)}`] : []
+  const advice =
+    hasSwitched && standbyOf !== null
+      ? [`if you have not yet done so, ${standbyOfAdvice(standbyOf)}`]
+      : []
   return [...warnings, ...lossTexts(results), ...overruleTexts(results), ...advice]
 }
 

@@ -45,6 +45,8 @@ async function brokerSetting({
   // A read-only standby would not be ready.
   if (key === 'brokerPermission')
     return 'The other site keeps its own brokerPermission, which applies after a switch'
+  if (ownRole === 'standby' && INHERITED_SETTING.test(key))
+    return `This standby no longer takes ${key} from its primary`
   const commands =
     options['brokerAddr'] === undefined
       ? [again({ updateAllBroker: true })]
@@ -53,7 +55,7 @@ async function brokerSetting({
         )
   if (commands.length === 0)
     return `The other site does not copy this change: set ${key} on its brokers of this name too`
-  if (ownRole === 'standby' || !INHERITED_SETTING.test(key)) return repeat(...commands)
+  if (!INHERITED_SETTING.test(key)) return repeat(...commands)
   return `A standby takes ${key} from its primary. If its own settings have it, run ${commands.join(' and ')}`
 }
 

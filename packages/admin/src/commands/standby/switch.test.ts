@@ -48,7 +48,8 @@ test('a half-switched cluster is reported, and the same command finishes and rev
   match(await world.findings(world.first), /is a standby without the setting standbyOf/)
   await world.addStandbyOf()
   deepEqual([await world.findings(), await world.findings(world.first)], ['', ''])
-  deepEqual((await world.settle(world.first.standby.switch())).problems, [])
+  const { problems, standbyOf } = await world.settle(world.first.standby.switch())
+  deepEqual([problems, standbyOf], [[], null])
   await world.sendFirst('back')
 })
 
@@ -201,6 +202,7 @@ test('in a disaster, a name without a standby does not block the others', async 
   const world = await TwoSites.open('masters')
   for (const node of [...world.primaries, world.standbys[1]!]) node.kill()
   await world.pass(5000)
+  match(await world.findings(), /broker-2 has no running standby/)
   equal((await world.run('standby switch', { acceptsLoss: true, isDry: true })).isNegative, true)
   const { problems, warnings } = await world.run('standby switch', { acceptsLoss: true })
   match(problems![0]!.message, /broker-2 has no standby/)

@@ -126,7 +126,7 @@ function checkNames(brokers: readonly SiteBroker[]): Check[] {
           ID,
           name,
           'has no standby that can be promoted',
-          'start one that is not configured as a slave, and let it replicate',
+          'start one that is not configured as a slave, and let it replicate; if the primary is lost and only a slave has the messages, swap the roles in their settings',
         ),
       )
     if (standbys.length > 0 && primaries.length > 0) {

@@ -25,6 +25,8 @@ export const WAIT_MS = 120_000
 export const RETRY_MS = 1000
 const ABORT_TIMEOUT_MS = 3000
 const COMMIT_RETRY_MS = 200
+/** Writes are stopped meanwhile, so the other names must be switched back soon. */
+const COMMIT_MS = 10_000
 /** Only the operator can remove these causes. */
 const LASTING =
   /\[STANDBY_(?:NOT_PROMOTABLE|SWITCH_PENDING|INCOMPLETE|SETTINGS_DIFFER|READ_ONLY|REJECTS_SENDS|NO_QUORUM|OLD_MEMBER)\]/
@@ -136,7 +138,7 @@ class Attempt {
     const { clock } = this.transport
     const isStaged = knowsStages(broker)
     const values = isStaged ? { ...this.values, stage: SwitchStage.COMMIT } : { acceptLoss: false }
-    const endMs = clock.monotonicMs() + Math.max(this.options.waitMs ?? WAIT_MS, SWITCH_TIMEOUT_MS)
+    const endMs = clock.monotonicMs() + COMMIT_MS
     for (;;) {
       try {
         await requestSwitch(this.transport, address!, values)

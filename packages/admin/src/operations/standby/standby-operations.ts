@@ -1,15 +1,17 @@
 import { ApogeeRequestCode, type SiteStatus } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
-import { type Answers, askServers, inParallel } from '../answers.ts'
+import { type Answers, askServers, inParallel, tryEach } from '../answers.ts'
 import { brokerIdentity } from '../broker-identity.ts'
 import { missingMembers } from '../missing-members.ts'
+import { configAt } from '../server-config.ts'
 import { wait } from '../wait.ts'
 import type { BrokerTarget } from '../where.ts'
 import { RETRY_MS, SWITCH_TIMEOUT_MS, type SwitchOptions } from './planned-switch.ts'
 import { countSaved, mayHaveSaved, type SavedCount } from './saved-count.ts'
 import { readSite, type SiteSelection } from './sites.ts'
 import {
+  type NamePlan,
   planSwitch,
   requireUnblocked,
   type SwitchPlan,
@@ -32,8 +34,8 @@ export interface BrokerSite extends BrokerTarget {
 }
 
 export interface SwitchResult extends Answers<SwitchStep>, Pick<SwitchPlan, 'warnings'> {
-  /** The NameServers of this site, as the other site reaches them. */
-  readonly standbyOf: string
+  /** The value of standbyOf for the brokers of the other site; null if they all have that setting. */
+  readonly standbyOf: string | null
 }
 
 /** Operates a cluster with a standby site. "This site" is the one whose NameServers the client uses. */
@@ -82,6 +84,7 @@ export class StandbyOperations {
     // The caller's request timeout must not cut a switch short.
     const transport = this.transport.forNameServers(namesrvAddrs)
     const possible = names.filter(({ obstacles }) => obstacles.length === 0)
+    const isConfigured = haveStandbyOf(transport, names)
     const { problems, results } = await runSwitch(transport, possible, options)
     const skipped = plan.skipped.map(({ brokerName: target, reason: message }) => ({
       target,
@@ -96,7 +99,7 @@ export class StandbyOperations {
       results,
       problems: [...skipped, ...problems],
       warnings: plan.warnings,
-      standbyOf: known[0] ?? namesrvAddrs.join(';'),
+      standbyOf: (await isConfigured) ? null : (known[0] ?? namesrvAddrs.join(';')),
     }
   }
 
@@ -171,4 +174,21 @@ export class StandbyOperations {
   ): AsyncIterable<UnreplicatedPage> {
     return walkUnreplicated(this.transport, options.dismisses ? 'dismissed' : 'resent', options)
   }
+}
+
+/** Whether the other site has brokers of every name, and all of them have standbyOf. */
+async function haveStandbyOf(
+  transport: AdminTransport,
+  names: readonly NamePlan[],
+): Promise<boolean> {
+  const brokers = names.flatMap(({ there }) => there)
+  if (
+    names.some(({ there }) => there.length === 0) ||
+    brokers.some(({ runtime }) => runtime === null)
+  )
+    return false
+  const { problems, results } = await tryEach(brokers, String, ({ address }) =>
+    configAt(transport, address),
+  )
+  return problems.length === 0 && results.every((config) => Boolean(config.get('standbyOf')))
 }

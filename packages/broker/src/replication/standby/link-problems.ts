@@ -1,6 +1,7 @@
 // The texts of a standby that does not replicate. Each begins with the fact and the action, and ends with the details.
 import { shellWord } from '@apogee/base'
 import type { SiteProblem } from '@apogee/protocol'
+import type { SiteState } from './site-state.ts'
 
 const TLS_FAILURE = /certificate|\bTLS\b|\bSSL\b/i
 const TLS_ADVICE =
@@ -37,7 +38,11 @@ export function connectionLost(address: string, { code, message }: SiteProblem):
   return { code, message: `the replication port ${address} cannot be used: ${message}. ${advice}` }
 }
 
-export function diverged(brokerName: string, canBePromoted: boolean): SiteProblem {
+export function diverged(
+  brokerName: string,
+  { formerStandbyOf, isSeeded }: Pick<SiteState, 'formerStandbyOf' | 'isSeeded'>,
+): SiteProblem {
+  const canBePromoted = isSeeded && formerStandbyOf === undefined
   const advice = [
     ...(canBePromoted
       ? [
@@ -48,6 +53,8 @@ export function diverged(brokerName: string, canBePromoted: boolean): SiteProble
     "The other side's messages are saved, and can be resent",
   ]
   const cause =
-    "the standby has messages that the primary lacks, probably because the primary's store was lost or restored"
+    formerStandbyOf === undefined
+      ? "the standby has messages that the primary lacks, probably because the primary's store was lost or restored"
+      : `the standby has messages that the primary lacks, and standbyOf was ${formerStandbyOf} before. If that is another cluster, stop the standby, move its store aside, and start it again. Continue only if it is this one`
   return { code: 'STANDBY_DIVERGED', message: `${cause}. ${advice.join(' ')}` }
 }

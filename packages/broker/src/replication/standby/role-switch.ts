@@ -184,7 +184,11 @@ export class RoleSwitch {
     const { role } = siteFile.state
     // If another note changes the role first, this one must wait for the restart, which fits the log to that role.
     const save = (): Promise<void> =>
-      this.save((state) => (state.role === role && changeFor(state, note, isSameSite)) || {})
+      this.save((state) => {
+        const edit = (state.role === role && changeFor(state, note, isSameSite)) || {}
+        // A replaced volume has none of the cluster's messages, so it must not be promoted before it has copied them.
+        return edit.isSeeded && !isOwn ? { ...edit, isSeeded: false } : edit
+      })
     if ((change.role ?? role) === role) {
       await save()
       if (this.parts.standby === null) this.parts.writes.apply()
@@ -255,6 +259,7 @@ export class RoleSwitch {
       before: { epoch: state.epoch, previousEpoch: state.previousEpoch, forkAt: state.forkAt },
       forkAt,
       standbyEnd: forkAt,
+      formerStandbyOf: undefined,
       // All members must do the same.
       dropsRaftState: peers.local.every(({ note }) => !note || note.place !== undefined),
       ownFrom: -1,

@@ -31,6 +31,8 @@ export interface SiteState extends Switch {
   readonly followed?: FollowedSite | undefined
   /** Whether the members drop their Raft state when they follow this site's latest promotion. Apogee 0.9.0 does not. */
   readonly dropsRaftState?: boolean | undefined
+  /** Set from a change of standbyOf until the standby follows, because its log may be that of another cluster. */
+  readonly formerStandbyOf?: string | undefined
   /** On a primary: an offset up to which the other site has had the log. */
   readonly standbyEnd?: number | undefined
   /** The switch before the latest one, for brokers that have missed both. */
@@ -185,7 +187,7 @@ function withSetting(state: SiteState, standbyOf: string): SiteState {
   const others = state.otherSites.filter((site) => site !== state.standbyOf)
   const next = { ...state, standbyOf, otherSites: withSites(others, standbyOf) }
   if (state.standbyOf !== '' && !isSameList(state.standbyOf, standbyOf))
-    return { ...next, followed: undefined }
+    return { ...next, followed: undefined, formerStandbyOf: state.standbyOf }
   if (state.standbyOf !== '' || state.role === 'standby') return next
   const wasPrimary = state !== NO_SITE
   return { ...next, role: 'standby', ownFrom: wasPrimary ? 0 : -1, isSeeded: wasPrimary }

@@ -136,7 +136,7 @@ test('a store with other messages is fenced only by a broker that has followed i
     await it.outcome(
       it.roles.learn(noteOf({ epoch: 9, replicaSetId: 'other', expectedSite }), false),
     )
-    equal(it.state.role, role)
+    deepEqual([it.state.role, it.state.isSeeded], [role, false])
   }
 })
 

@@ -46,6 +46,7 @@ export function standbyReplication(
       isStandby: true,
       identity: { ...options.identity, brokerId },
       get divergedTailMax() {
+        if (siteFile.state.formerStandbyOf !== undefined) return 0
         if (isReturning()) return Number.POSITIVE_INFINITY
         return Math.max(options.divergedTailMax, DIVERGED_TAIL_BYTES)
       },

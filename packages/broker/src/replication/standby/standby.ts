@@ -109,7 +109,7 @@ export class Standby {
     }
     const { masterAddress, problem } = ha.slave!.status
     if (problem?.code === 'HA_DIVERGED_TOO_FAR')
-      return diverged(config.values.brokerName, siteFile.state.isSeeded)
+      return diverged(config.values.brokerName, siteFile.state)
     if (problem?.code === 'HA_CONNECTION_LOST') return connectionLost(masterAddress, problem)
     if (problem !== null || slave!.tables.failure === '') return problem
     const message = `topics, groups and offsets cannot be copied: ${slave!.tables.failure}`
@@ -287,10 +287,11 @@ export class Standby {
 
   private async recordFollowing({ isRaft }: SiteNote): Promise<void> {
     const { flush, siteFile, slave, store } = this.deps
-    const { followsRaft, isSeeded, ownFrom } = siteFile.state
-    if (!slave!.tables.hasFetched || (isSeeded && ownFrom < 0 && followsRaft === isRaft)) return
+    const { followsRaft, formerStandbyOf, isSeeded, ownFrom } = siteFile.state
+    const isRecorded = isSeeded && ownFrom < 0 && followsRaft === isRaft && !formerStandbyOf
+    if (!slave!.tables.hasFetched || isRecorded) return
     this.isSaving = true
-    const change = { isSeeded: true, ownFrom: -1, followsRaft: isRaft }
+    const change = { isSeeded: true, ownFrom: -1, followsRaft: isRaft, formerStandbyOf: undefined }
     // The files log their failures, and the next tick retries.
     if ((await flush()).length === 0 && this.source !== null)
       await siteFile.change(store.configChecksums, () => change).catch(() => null)
