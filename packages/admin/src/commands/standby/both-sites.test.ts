@@ -181,7 +181,7 @@ test('a retirement and its cancellation say what remains at an unreachable site'
     /broker-2 has no standby/,
   )
   await paste(world, problems![0]!.message)
-  match(await world.findings(), /broker-2 is missing/)
+  match(await world.findings(), /broker-2 has no running standby/)
 })
 
 test('a standby that follows a master in service ends the retirement at its own site', async () => {
