@@ -19,6 +19,7 @@ import { readPages } from '../table-pages.ts'
 import type { BrokerStatus } from '../where.ts'
 import type { SavedEntry } from './saved-log.ts'
 import { failedGroupOf } from './saved-records.ts'
+import { siteOf } from './site-status.ts'
 
 /** The last record of the saved log that deletes a topic. */
 interface SavedDeletion {
@@ -68,7 +69,8 @@ export class Deletions {
       const own = this.saved.get(name)
       // After several switches, a higher offset can belong to an earlier range.
       if (own !== undefined && own.offset > physicalOffset && own.storeMs >= storeMs) return true
-      if (await this.isDeletedAtPrimary(name, forkAt)) return true
+      if ((await this.isDeletedAtPrimary(name, forkAt)) && !(await this.predates(name, storeMs)))
+        return true
     }
     return false
   }
@@ -92,6 +94,17 @@ export class Deletions {
     // A Raft group stores the end of the deleting record, and other brokers its start.
     const record = await this.primaryRecordAt(forkAt)
     return record !== null && topicsDeletedBy(record).includes(topic)
+  }
+
+  /** A replaced volume shares no log with the primary, whose deletions from before the switch then seem to be later ones. */
+  private async predates(topic: string, storeMs: number): Promise<boolean> {
+    const { runtime } = this.master
+    const end = (await this.read()).topics.get(topic)!
+    const isExpired = end < (runtimeNumber(runtime, 'commitLogMinOffset') ?? 0)
+    const deletedMs = isExpired
+      ? 0
+      : ((await this.primaryRecordAt(end))?.storeMs ?? Number.POSITIVE_INFINITY)
+    return deletedMs < Math.min(storeMs, siteOf(runtime)?.switchedAtMs ?? 0)
   }
 
   private async primaryRecordAt(offset: number): Promise<FoundMessage | null> {
