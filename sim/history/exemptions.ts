@@ -7,6 +7,8 @@ export interface Violation {
   readonly rule: 'conservation' | 'skip' | 'truth' | 'one-writer' | 'advice'
   readonly text: string
   readonly consumer?: ConsumerKind
+  /** Whether the skipped messages had no copy for a while. */
+  readonly wereLost?: boolean
 }
 
 interface Exemption {
@@ -72,6 +74,13 @@ const EXEMPTIONS: readonly Exemption[] = [
       consumer === 'prompt' &&
       ledger.has('promotion') &&
       brokers.every(({ services }) => services?.siteFile.state.epoch === 0),
+  },
+  {
+    allows: 'a consumer has skipped messages',
+    reason:
+      'A running consumer has passed lost messages, which a restored store has again. That store has no record of the loss.',
+    applies: ({ ledger }, { consumer, wereLost }) =>
+      wereLost === true && consumer !== 'restarted' && ledger.has('rollback'),
   },
   {
     allows: 'a pending repair is reported',

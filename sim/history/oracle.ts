@@ -13,6 +13,8 @@ export class Oracle {
   private stored = new Set<string>()
   /** The messages whose last copy the operator or a disk has destroyed. */
   private readonly destroyed = new Set<string>()
+  /** Like `destroyed`, with those that have returned since. */
+  private readonly onceDestroyed = new Set<string>()
   /** The messages that have reached their topic. The record in which one has waited no longer counts as a copy. */
   private readonly delivered = new Set<string>()
   private isLossUnreported = false
@@ -46,6 +48,7 @@ export class Oracle {
     for (const name of before) {
       if (this.stored.has(name)) continue
       this.destroyed.add(name)
+      this.onceDestroyed.add(name)
       this.isLossUnreported = true
     }
     for (const name of this.stored) this.destroyed.delete(name)
@@ -113,8 +116,9 @@ export class Oracle {
     const skipped = this.scene.ledger.protectedMessages.filter(
       ({ name }) => served.has(name) && !received.has(name),
     )
+    const wereLost = skipped.every(({ name }) => this.onceDestroyed.has(name))
     this.demandNone(
-      { rule: 'skip', text: 'a consumer has skipped messages', consumer: kind },
+      { rule: 'skip', text: 'a consumer has skipped messages', consumer: kind, wereLost },
       skipped,
       kind,
     )

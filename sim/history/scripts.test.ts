@@ -30,6 +30,7 @@ describe('a replica keeps the messages that its master has lost', () => {
     'give a0 an empty volume',
     'delete the first log file of b0',
   ])
+  history('single+standby', 'aged', ['give a0 an empty volume', 'send'], { keepsMaster: false })
   history('async', 'alone', ['delete commitlog of a0', 'send'])
   history('async', 'alone', ['restore the backup on a0', 'send'], { keepsMaster: false })
 })
