@@ -92,18 +92,25 @@ export class RetirementOperations {
     return { ...status, isRetired: true, problems: [...problems, ...missed], hasOtherSite: true }
   }
 
-  /** Makes a retiring or retired broker writable, so that the NameServers of both sites expect it again. */
-  async cancel(name: string): Promise<{ readonly problems: readonly Problem[] }> {
+  /**
+   * Makes a retiring or retired broker writable, so that the NameServers of both sites expect it again. `onProblem` gets
+   * the NameServers that could not be told.
+   */
+  async cancel(name: string, onProblem?: (problem: Problem) => void): Promise<void> {
+    for (const problem of await this.reinstate(name)) onProblem?.(problem)
+  }
+
+  private async reinstate(name: string): Promise<readonly Problem[]> {
     const { transport } = this.deps
     const here = await readRoster(transport, name)
     // A standby site only catches up with a cancellation that it has missed.
     if (here.isRetired && (await this.primaryRoster(name, here))?.isRetired === false)
-      return { problems: await changeRoster(transport, name, { isCancelled: true }) }
+      return await changeRoster(transport, name, { isCancelled: true })
     const [other] = await Promise.all([
       findOtherSite(transport),
       this.setStage(name, RetirementStage.NONE),
     ])
-    return { problems: other === null ? [] : await this.tellOtherSite(other, name, true) }
+    return other === null ? [] : await this.tellOtherSite(other, name, true)
   }
 
   /** Stops expecting the slaves of a master that are not registered now. */

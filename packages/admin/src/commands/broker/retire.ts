@@ -1,3 +1,4 @@
+import type { Problem } from '../../admin-error.ts'
 import { remappedByBroker } from '../../operations/topic/key-remapping.ts'
 import { type AdminCommand, type AdminOption, command } from '../command.ts'
 import { done, record } from '../shared/output.ts'
@@ -35,7 +36,11 @@ export const retireBroker: AdminCommand = command<Options>({
     slaves ? [] : remappedByBroker(admin, { brokerName }),
   async run({ admin: { retirement }, progress, signal }, options) {
     const { brokerName: broker, cancels, isDry, slaves, wait } = options
-    if (cancels) return done(`${broker} is back in service`, {}, await retirement.cancel(broker))
+    if (cancels) {
+      const problems: Problem[] = []
+      await retirement.cancel(broker, (problem) => problems.push(problem))
+      return done(`${broker} is back in service`, {}, { problems })
+    }
     if (slaves) return done('missing slaves retired', {}, await retirement.forgetSlaves(broker))
     const onProgress = (backlog: object): void => progress?.(`draining: ${describe(backlog)}`)
     const { hasOtherSite, problems, warnings, ...status } = isDry
