@@ -48,6 +48,7 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   '6995a3f': ['rehearsal'],
   d43db7f: ['backup', 'cluster', 'embedded', 'group', 'killed', 'single'],
   a7e5346: ['standby', 'switched', 'unmounted'],
+  '62881cf': ['standby', 'switched'],
   b948894: ['group'],
   e4b3534: ['backup'],
   f225b92: ['operated', 'retries'],
