@@ -96,7 +96,7 @@ export class Deletions {
     return record !== null && topicsDeletedBy(record).includes(topic)
   }
 
-  /** A replaced volume shares no log with the primary, whose deletions from before the switch then seem to be later ones. */
+  /** A replaced volume shares no log with the primary, so deletions from before the switch look like later ones. */
   private async predates(topic: string, storeMs: number): Promise<boolean> {
     const { runtime } = this.master
     const end = (await this.read()).topics.get(topic)!

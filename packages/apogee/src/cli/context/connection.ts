@@ -108,8 +108,8 @@ function contextToUse(
 }
 
 /**
- * Returns a context that has all these NameServers, preferably the one in use. One with TLS is left out, lest its keys go in
- * plain text.
+ * Returns a context that has all these NameServers, preferably the one in use. One with TLS is left out, so that
+ * its keys are never sent in plain text.
  */
 function ownerOf(nameservers: readonly string[], load: () => Contexts): Context | undefined {
   try {
