@@ -11,6 +11,7 @@ export { NodeDisk } from './disk.ts'
 export { homeFolder } from './home-folder.ts'
 export { NodeNet, type NodeNetOptions } from './net.ts'
 export { NodeRandom } from './random.ts'
+export { readThreads } from './read-threads.ts'
 export { handshakeFailure, secureContextOf } from './tls-context.ts'
 export type { WriteManyOptions } from './write-many.ts'
 

@@ -5,9 +5,14 @@ import { RingQueue } from '@apogee/base'
 import type { ReadLane } from '../ports.ts'
 import { ReadBatch } from './read-batch.ts'
 import { startDiskWorker } from './start-disk-worker.ts'
+import { StuckReads } from './stuck-reads.ts'
 
 /** Two background threads keep a volume busy while the event loop handles the results of one. */
 const WORKERS_MAX: Readonly<Record<ReadLane, number>> = { urgent: 1, background: 2 }
+/** Workers that a lane may start in place of stuck ones. */
+const SPARE_WORKERS = 6
+/** A read is stuck if two successive checks find it in progress. */
+const CHECK_MS = 250
 const IDLE_MS = 30_000
 /** After a worker has failed, no other is started for this long. */
 const RESTART_MS = 60_000
@@ -28,6 +33,11 @@ interface Reader {
   readonly idleTimer: NodeJS.Timeout
   isReady: boolean
   reads: ThreadRead[]
+  /** The index of `reads[0]` in the batch. */
+  firstIndex: number
+  /** The progress of the batch at the last check. */
+  seenBegun: number
+  isStuck: boolean
 }
 
 interface Lane {
@@ -40,6 +50,8 @@ interface Lane {
  * Runs the reads of a whole process with at most one thread of libuv's pool, which commit logs need for their writes.
  * Further reads go to worker threads in batches, so that a busy event loop does not limit them to one per turn. Workers
  * start on demand and end when idle. Without a worker, all reads take turns on the one pool thread.
+ *
+ * A worker that is stuck in a read gives back the rest of its batch, and another one takes its place.
  */
 export class ReadThreads {
   private readonly lanes: Readonly<Record<ReadLane, Lane>> = {
@@ -47,12 +59,20 @@ export class ReadThreads {
     background: { name: 'background', waiting: new RingQueue(), readers: new Set() },
   }
   private readonly start: typeof startDiskWorker
-  private isInPool = false
+  private readonly stuck = new StuckReads(SPARE_WORKERS)
+  private inPool: ThreadRead | null = null
+  private seenInPool: ThreadRead | null = null
+  private checkTimer: NodeJS.Timeout | null = null
   private isScheduled = false
   private failedMs = Number.NEGATIVE_INFINITY
 
   constructor(start: typeof startDiskWorker = startDiskWorker) {
     this.start = start
+  }
+
+  /** Whether a thread is stuck in a read. The process cannot exit by itself before that read returns. */
+  get isStuck(): boolean {
+    return this.stuck.size > 0
   }
 
   submit(lane: ReadLane, one: ThreadRead): void {
@@ -71,58 +91,101 @@ export class ReadThreads {
     this.isScheduled = false
     this.serve(this.lanes.urgent)
     this.serve(this.lanes.background)
+    this.checkTimer ??= setTimeout(this.check, CHECK_MS).unref()
+  }
+
+  private readonly check = (): void => {
+    const { inPool, lanes } = this
+    let isBusy = inPool !== null
+    this.checkTimer = null
+    if (inPool !== null && inPool === this.seenInPool) this.stuck.add(inPool)
+    this.seenInPool = inPool
+    for (const lane of [lanes.urgent, lanes.background]) {
+      for (const reader of lane.readers) {
+        if (reader.reads.length === 0 || reader.isStuck) continue
+        isBusy = true
+        this.checkProgress(reader, lane)
+      }
+    }
+    if (isBusy) this.schedule()
+  }
+
+  private checkProgress(reader: Reader, { waiting }: Lane): void {
+    const { batch, reads, seenBegun } = reader
+    reader.seenBegun = batch.begun
+    if (seenBegun === 0 || seenBegun > reads.length || !batch.stopAt(seenBegun)) return
+    reader.isStuck = true
+    reader.firstIndex = seenBegun - 1
+    reader.reads = [reads[reader.firstIndex]!]
+    this.stuck.add(reader.reads[0]!)
+    for (const one of reads.slice(seenBegun)) waiting.push(one)
+    finish(batch, reads.slice(0, reader.firstIndex), 0)
+  }
+
+  /** Returns the first waiting read that needs a thread. Those before it wait for a stuck read instead. */
+  private next({ name, waiting }: Lane): ThreadRead | undefined {
+    while (this.stuck.size > 0 && waiting.size > 0) {
+      const one = waiting.peek()!
+      if (!this.stuck.join(one, () => this.submit(name, one))) break
+      waiting.shift()
+    }
+    return waiting.peek()
   }
 
   private serve(lane: Lane): void {
     const { name, readers, waiting } = lane
     let isAnyReady = false
     let isStarting = false
-    for (const { isReady } of readers) {
-      isAnyReady ||= isReady
+    let working = 0
+    for (const { isReady, isStuck } of readers) {
+      isAnyReady ||= isReady && !isStuck
       isStarting ||= !isReady
+      if (!isStuck) working++
     }
+    const hasWork = (): boolean => this.next(lane) !== undefined
     const prefersPool = !isAnyReady || (name === 'urgent' && waiting.size === 1)
-    if (prefersPool && !this.isInPool && waiting.size > 0) this.readInPool(waiting.shift()!)
+    if (prefersPool && this.inPool === null && hasWork()) this.readInPool(waiting.shift()!)
     for (const reader of readers) {
-      if (reader.isReady && reader.reads.length === 0 && waiting.size > 0) this.send(reader, lane)
+      if (reader.isReady && reader.reads.length === 0 && hasWork()) this.send(reader, lane)
     }
-    if (waiting.size > 0 && !isStarting && readers.size < WORKERS_MAX[name]) this.addReader(lane)
+    const hasRoom = working < WORKERS_MAX[name] && readers.size < WORKERS_MAX[name] + SPARE_WORKERS
+    if (hasRoom && !isStarting && hasWork()) this.addReader(lane)
   }
 
-  private readInPool({ done, fd, into, length, offset, position }: ThreadRead): void {
-    this.isInPool = true
+  private readInPool(one: ThreadRead): void {
+    const { done, fd, into, length, offset, position } = one
+    this.inPool = one
     read(fd, into, offset, length, position, (error, bytesRead) => {
-      this.isInPool = false
+      this.inPool = this.seenInPool = null
+      this.stuck.release(one)
       this.schedule()
       done(error, bytesRead)
     })
   }
 
-  private send(reader: Reader, { waiting }: Lane): void {
+  private send(reader: Reader, lane: Lane): void {
     const { batch, reads, worker } = reader
     batch.clear()
-    while (waiting.size > 0) {
-      const { fd, length, position } = waiting.peek()!
-      if (!batch.add(fd, length, position)) break
-      reads.push(waiting.shift()!)
+    reader.firstIndex = reader.seenBegun = 0
+    for (let one = this.next(lane); one !== undefined; one = this.next(lane)) {
+      if (!batch.add(one.fd, one.length, one.position)) break
+      reads.push(lane.waiting.shift()!)
     }
     worker.ref()
     worker.postMessage(reads.length)
   }
 
   private received(reader: Reader): void {
-    const { batch, reads } = reader
+    const { batch, firstIndex, reads } = reader
+    if (reader.isStuck) this.stuck.release(reads[0]!)
+    reader.isStuck = false
     reader.isReady = true
     reader.reads = []
     reader.worker.unref()
     reader.idleTimer.refresh()
     this.schedule()
     // The next batch is sent only after this event, so the shared memory stays unchanged until then.
-    for (const [index, { done, into, offset }] of reads.entries()) {
-      const result = batch.copyResult(index, into, offset)
-      if (result >= 0) done(null, result)
-      else done({ code: getSystemErrorName(result) }, 0)
-    }
+    finish(batch, reads, firstIndex)
   }
 
   private addReader(lane: Lane): void {
@@ -140,7 +203,16 @@ export class ReadThreads {
       if (reader.reads.length === 0 && lane.readers.delete(reader)) void worker.terminate()
     }
     const idleTimer = setTimeout(endIfIdle, IDLE_MS).unref()
-    const reader: Reader = { worker, batch, idleTimer, isReady: false, reads: [] }
+    const reader: Reader = {
+      worker,
+      batch,
+      idleTimer,
+      isReady: false,
+      reads: [],
+      firstIndex: 0,
+      seenBegun: 0,
+      isStuck: false,
+    }
     lane.readers.add(reader)
     worker.on('message', () => lane.readers.has(reader) && this.received(reader))
     // The exit event follows.
@@ -153,8 +225,17 @@ export class ReadThreads {
   private exited(reader: Reader, lane: Lane): void {
     clearTimeout(reader.idleTimer)
     if (lane.readers.delete(reader)) this.failedMs = performance.now()
+    if (reader.isStuck) this.stuck.release(reader.reads[0]!)
     for (const one of reader.reads) lane.waiting.push(one)
     this.schedule()
+  }
+}
+
+function finish(batch: ReadBatch, reads: readonly ThreadRead[], firstIndex: number): void {
+  for (const [index, { done, into, offset }] of reads.entries()) {
+    const result = batch.copyResult(firstIndex + index, into, offset)
+    if (result >= 0) done(null, result)
+    else done({ code: getSystemErrorName(result) }, 0)
   }
 }
 
