@@ -194,6 +194,8 @@ const DISK_LOAD: MetricSection = {
       apogee_storage_read_wait_seconds: 'Average recent wait of a background read for its turn.',
       apogee_storage_read_limit_bytes_per_second:
         'The rate to which background reads are limited to protect syncs; 0 while there is no limit.',
+      apogee_storage_hung_reads:
+        'Disk reads that have not returned for 3 s, up to 128. The log and `apogee doctor` name their files and positions.',
       apogee_storage_saturated:
         '1 if background reads have waited for the disk for most of the last seconds, otherwise 0.',
       apogee_storage_slows_sends:

@@ -1,6 +1,7 @@
 import { closeSync, openSync } from 'node:fs'
 import { isatty } from 'node:tty'
 import type { Logger } from '@apogee/base'
+import { readThreads } from '@apogee/env/node'
 import { ExitCode } from '../cli/exit-codes.ts'
 
 /** A part of the process that can be stopped. */
@@ -113,7 +114,7 @@ export class Shutdown {
         { event: 'shutdown_forced', reason },
         'The shutdown was interrupted; exiting immediately',
       )
-      process.exit(exitCode === 0 ? 1 : exitCode)
+      this.exit(exitCode === 0 ? 1 : exitCode)
     }
     this.startedMs = performance.now()
     this.hasFailed = isFailure
@@ -134,13 +135,26 @@ export class Shutdown {
     const { log } = this.deps
     const limit = setTimeout(() => {
       log.error({ event: 'shutdown_timeout' }, 'The shutdown timed out; exiting immediately')
-      process.exit(1)
+      this.exit(1)
     }, graceMs + WRITES_MS)
     limit.unref()
     void this.stopAll(graceMs).then((clean) => {
       log.info({ event: 'shutdown_finished', clean }, 'The shutdown is complete')
-      process.exit(clean ? exitCode : 1)
+      this.exit(clean ? exitCode : 1)
     })
+  }
+
+  /** Node.js waits for its threads when it exits, and one that is stuck in a read ends only with the process. */
+  private exit(code: number): never {
+    if (readThreads.isStuck) {
+      this.deps.log.warn(
+        { event: 'shutdown_read_hung', exitCode: code },
+        'A disk read has not returned, so the process ends with SIGKILL',
+      )
+      // The earlier listeners flush the log.
+      process.once('exit', () => process.kill(process.pid, 'SIGKILL'))
+    }
+    process.exit(code)
   }
 
   private async stopAll(graceMs: number): Promise<boolean> {

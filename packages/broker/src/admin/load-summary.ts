@@ -4,6 +4,7 @@ import type { MessageStore } from '@apogee/store'
 import { type LinkLoadDeps, linkSummaries } from '../replication/link-load.ts'
 
 const GROUPS_MAX = 5
+const HUNG_READS_MAX = 5
 
 export interface LoadSummaryDeps extends LinkLoadDeps {
   store: MessageStore
@@ -41,6 +42,7 @@ function diskSummary({ diskLoad }: MessageStore, caller: Caller): DiskLoadSummar
       name: caller.may('Group', group, Action.Get) ? group : '*',
       bytesPerSecond,
     })),
+    hungReads: diskLoad.hung.size > 0 ? diskLoad.hung.ranges().slice(0, HUNG_READS_MAX) : undefined,
   }
 }
 

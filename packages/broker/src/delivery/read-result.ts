@@ -9,6 +9,7 @@ export class ReadResult {
   minOffset = 0
   maxOffset = 0
   endPhysicalOffset = 0
+  isHung = false
   count = 0
   bytes = 0
   /** Whether no other record may follow these in the response. */
@@ -31,6 +32,7 @@ export class ReadResult {
     this.minOffset = result.minOffset
     this.maxOffset = result.maxOffset
     this.endPhysicalOffset = result.endPhysicalOffset
+    this.isHung = result.isHung
     this.count = result.count
     this.bytes = result.bytes
     if (this.buffer.length < result.bytes) this.buffer = Buffer.allocUnsafe(result.bytes)

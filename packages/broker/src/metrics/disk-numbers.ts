@@ -8,6 +8,7 @@ export function* diskNumbers({ diskLoad }: MessageStore): Generator<MetricSample
   const { isSaturated, limitBytesPerSecond: limit, slowsWrites, waitMs } = diskLoad.status()
   yield gauge('apogee_storage_saturated', Number(isSaturated))
   yield gauge('apogee_storage_slows_sends', Number(slowsWrites))
+  yield gauge('apogee_storage_hung_reads', diskLoad.hung.size)
   yield gauge('apogee_storage_read_wait_seconds', waitMs / 1000)
   yield gauge('apogee_storage_read_limit_bytes_per_second', Number.isFinite(limit) ? limit : 0)
   for (const purpose of READ_PURPOSES) {

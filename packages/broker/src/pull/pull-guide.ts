@@ -46,6 +46,7 @@ export class PullGuide {
     const { advice, deps, situation } = this
     const { values } = deps.config
     situation.status = result.status
+    situation.isHung = result.isHung
     situation.offset = query.offset
     situation.nextBeginOffset = result.nextBeginOffset
     situation.brokerId = deps.role.isReplica ? values.brokerId : 0
@@ -65,7 +66,7 @@ export class PullGuide {
     situation.bytesBehind = deps.store.maxPhysicalOffset - readTo
     // Nearly all consumers read near the end of the log and stay here. Look at the slaves only for the others.
     const isOld = situation.status === 'FOUND' && situation.bytesBehind > situation.memoryBytes
-    const isAsked = isOld || situation.groupBrokerId !== 0
+    const isAsked = isOld || situation.isHung || situation.groupBrokerId !== 0
     const peers = isAsked ? (deps.ha.master?.peers ?? []) : []
     situation.slaveHasIt = peers.some(({ ackOffset }) => ackOffset >= readTo)
   }

@@ -7,6 +7,13 @@ export interface ReadRate {
 }
 const ReadRate = record<ReadRate>({ name: text(), bytesPerSecond: long() })
 
+/** Apogee only: a disk read that has not returned for some seconds. */
+export interface HungRead {
+  path: string
+  position: number
+  length: number
+}
+
 /** Apogee only: the load on a broker's disk in the last seconds. */
 export interface DiskLoadSummary {
   /** Whether background reads have waited for the disk for most of that time. */
@@ -28,6 +35,8 @@ export interface DiskLoadSummary {
    * the name of a group that the caller may not view.
    */
   groups: ReadRate[]
+  /** The shortest of the reads that hang; absent if there are none. */
+  hungReads?: HungRead[] | undefined
 }
 
 /** Apogee only: the load on the link from a master or leader to one replica. */
@@ -62,6 +71,7 @@ export const LoadSummary: BodyCodec<LoadSummary> = record<LoadSummary>({
     limitBytesPerSecond: optional(long()),
     purposes: list(ReadRate),
     groups: list(ReadRate),
+    hungReads: optional(list(record<HungRead>({ path: text(), position: long(), length: long() }))),
   }),
   links: list(
     record<LinkLoadSummary>({

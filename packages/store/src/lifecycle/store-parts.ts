@@ -15,6 +15,7 @@ import type { MessageStoreOptions } from '../options.ts'
 import type { LossDeps } from '../recovery/missing-files.ts'
 import { isReplicated, type OpenRole } from '../recovery/plan-open.ts'
 import { recordVerifier } from '../recovery/verify-record.ts'
+import { logHungReads } from '../schedule/hung-read-log.ts'
 import { ReadScheduler } from '../schedule/read-scheduler.ts'
 
 export interface StoreDeps extends LossDeps {
@@ -95,6 +96,7 @@ export function createStoredParts(
   const abort = new AbortFile(disk, root)
   files.load(abort.read().crashed)
   const reads = new ReadScheduler(options, deps.clock)
+  logHungReads(reads.hung, deps.log)
   const queues: ConsumeQueues = new ConsumeQueues(
     {
       folder: `${root}/consumequeue`,

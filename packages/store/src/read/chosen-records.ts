@@ -37,6 +37,12 @@ export class ChosenRecords {
     return true
   }
 
+  /** Whether the first record is in a place where a read hangs. */
+  startsAtHungPlace(): boolean {
+    const [offset, size] = [this.offsetOf(0), this.sizeOf(0)]
+    return this.reader.wouldHang(offset, size) && !this.reader.holds(offset, size, this.pins)
+  }
+
   /** Whether `load` would start no read. */
   areCached(): boolean {
     let cachedEnd = 0
@@ -49,8 +55,8 @@ export class ChosenRecords {
   }
 
   /**
-   * Loads as many records as one turn allows, reading close neighbors together, and returns their number. Calls `onStart`
-   * before each call that will end with `onLoaded`.
+   * Loads as many records as one turn allows, reading close neighbors together, and returns their number. Stops before
+   * a place where a read hangs. Calls `onStart` before each call that will end with `onLoaded`.
    */
   load(owner: ReadOwner, onStart: () => void, onLoaded: (error: DiskError | null) => void): number {
     const { pins, reader } = this
@@ -65,11 +71,12 @@ export class ChosenRecords {
       const isOver =
         reader.readsStarted - readsStarted >= TURN_READS_MAX ||
         reader.bytesStarted - bytesStarted >= TURN_BYTES_MAX
-      if (isOver) return i
+      if (isOver || (i > 0 && reader.wouldHang(start, end - start))) return i
       for (i++; i < this.count; i++) {
         const gap = this.offsetOf(i) - end
         const nextEnd = this.offsetOf(i) + this.sizeOf(i)
         if (gap < 0 || gap > GAP_MAX || nextEnd - start > RUN_MAX) break
+        if (reader.mayHang(start, nextEnd - start)) break
         end = nextEnd
       }
       onStart()

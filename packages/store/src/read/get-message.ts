@@ -14,7 +14,7 @@ import { ChosenRecords } from './chosen-records.ts'
 import { clientSize, copyForClient } from './client-records.ts'
 import type { DamageSink } from './damage-sink.ts'
 import { type GetQuery, type GetStatus, NO_QUERY } from './get-query.ts'
-import { LOAD_ATTEMPTS_MAX, type LogReader } from './log-reader.ts'
+import { LOAD_ATTEMPTS_MAX, type LogReader, READ_HANGS } from './log-reader.ts'
 import { RecordCheck } from './record-check.ts'
 
 /** The parts of the store that a read uses. */
@@ -63,6 +63,8 @@ export class GetResult {
   fromMemory = true
   /** Physical offset behind the last chosen record. */
   endPhysicalOffset = 0
+  /** Whether the disk hangs at the next record, which ends at `endPhysicalOffset`. */
+  isHung = false
 
   private readonly deps: ReadDeps
   private readonly reader: LogReader
@@ -105,6 +107,7 @@ export class GetResult {
     this.count = this.bytes = this.endPhysicalOffset = 0
     this.stepStart = this.stepEnd = this.matchedBytes = this.scannedBytes = 0
     this.fromMemory = true
+    this.isHung = false
     const queue = this.deps.queues.find(query.topic, query.queueId)
     this.queue = queue
     this.minOffset = queue === null ? 0 : queue.minOffset()
@@ -286,11 +289,19 @@ export class GetResult {
 
   private readonly load = (): void => {
     const { chosen } = this
+    if (this.owner.purpose === 'consume' && chosen.startsAtHungPlace())
+      return this.deps.reads.hung.pause(this.finishHung)
     this.loading = 1
     const count = chosen.load(this.owner, this.started, this.loaded)
     if (count < this.count) this.endStepBefore(count)
     this.reader.noteDemand(this.owner, chosen.offsetOf(0), this.bytes)
     this.loaded(null)
+  }
+
+  private readonly finishHung = (): void => {
+    this.isHung = this.stepStart === 0
+    if (this.isHung) this.endPhysicalOffset = this.chosen.offsetOf(0) + this.chosen.sizeOf(0)
+    this.unreadable(null)
   }
 
   /** Leaves the chosen records from `count` on to the next step or read. */
@@ -309,7 +320,8 @@ export class GetResult {
   }
 
   private readonly loaded = (error: DiskError | null): void => {
-    this.failure ??= error
+    // The next attempt avoids the place that hangs.
+    if (error !== READ_HANGS) this.failure ??= error
     if (--this.loading > 0) return
     if (this.failure !== null) this.unreadable(this.failure)
     else this.loadChosen()

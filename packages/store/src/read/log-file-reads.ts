@@ -26,6 +26,7 @@ export function readLogFileInTurn(
   offset: number,
   into: Uint8Array,
   done: ReadDone,
+  onHung?: () => void,
 ): void {
   let file: DiskFile | null
   try {
@@ -34,5 +35,5 @@ export function readLogFileInTurn(
     return done(error as DiskError, 0)
   }
   if (file === null) done(notInLog(offset), 0)
-  else reads.read(owner, file, into, offset - files.startOf(offset), done)
+  else reads.read(owner, file, into, offset - files.startOf(offset), done, onHung)
 }

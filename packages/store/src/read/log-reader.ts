@@ -1,7 +1,8 @@
 import { assert, copyBytes } from '@apogee/base'
-import type { Clock, DiskError } from '@apogee/env'
+import { type Clock, type DiskError, DiskFailure } from '@apogee/env'
 import { type LogFiles, notInLog } from '../commit-log/log-files.ts'
 import type { Tail } from '../commit-log/tail.ts'
+import type { FileRange } from '../schedule/hung-reads.ts'
 import { ReadFor, type ReadOwner } from '../schedule/read-owner.ts'
 import { DenseRegions } from './dense-regions.ts'
 import { type LogFileSource, readLogFile, readLogFileInTurn } from './log-file-reads.ts'
@@ -17,6 +18,9 @@ export const GAP_MAX = 4095
 export const RUN_MAX: number = 512 << 10
 /** The most reads that one turn at the disk starts. */
 export const TURN_READS_MAX = 32
+
+/** The failure of a load whose read hangs. It is no damage, so nothing is repaired or skipped because of it. */
+export const READ_HANGS: DiskError = new DiskFailure('EAGAIN', 'read', 'commitlog')
 
 /** A part of the log that was read from disk: bytes [start, start + valid). While it is pinned, it is not reused. */
 export class LogBlock {
@@ -130,6 +134,19 @@ export class LogReader {
     return at
   }
 
+  /** Whether a read of this range would wait for one that hangs. */
+  wouldHang(offset: number, size: number): boolean {
+    const { hung } = this.deps.reads
+    if (hung.size === 0 || this.cachedEnd(offset, offset + size) >= offset + size) return false
+    return hung.wouldHang(this.rangeOf(offset, size))
+  }
+
+  /** Whether this range shares a page with a read that hangs. */
+  mayHang(offset: number, size: number): boolean {
+    const { hung } = this.deps.reads
+    return hung.size > 0 && hung.mayHang(this.rangeOf(offset, size))
+  }
+
   /** Notes that a consumer wants `bytes` of records near `offset`; see DenseRegions. */
   noteDemand(owner: ReadOwner, offset: number, bytes: number): void {
     this.regions.noteDemand(owner.name, offset, bytes, this.deps.clock.monotonicMs())
@@ -138,7 +155,7 @@ export class LogReader {
   /**
    * Loads [offset, offset + size) so that `copy` can copy it. Pins the blocks into `pins`, reads those that are missing,
    * and calls `done`, at once if none is. The caller must have its turn, and call `unpin`. Fails with ENOENT when the
-   * log does not have the range (any more).
+   * log does not have the range (any more), and with READ_HANGS when a consumer's read or that of a shared block hangs.
    */
   load(
     owner: ReadOwner,
@@ -278,6 +295,11 @@ export class LogReader {
     }
   }
 
+  private rangeOf(offset: number, length: number): FileRange {
+    const start = this.files.startOf(offset)
+    return { path: this.files.pathOf(start), position: offset - start, length }
+  }
+
   private blockStart(offset: number): number {
     // Count from the start of the file, so that no block crosses two files.
     const inFile = offset % this.files.fileSize
@@ -309,7 +331,10 @@ export class LogReader {
   /** Returns `null` when the block is not worth reading, or all cached blocks are in use. */
   private readCached(owner: ReadOwner, start: number): LogBlock | null {
     const nowMs = this.deps.clock.monotonicMs()
-    const block = this.regions.wantsBlock(owner.name, start, nowMs) ? this.free() : null
+    const isWanted =
+      this.regions.wantsBlock(owner.name, start, nowMs) &&
+      !this.mayHang(start, this.options.blockSize)
+    const block = isWanted ? this.free() : null
     if (block === null) return null
     this.regions.noteBlockRead(owner.name, start, nowMs)
     this.blocks.delete(start)
@@ -324,6 +349,8 @@ export class LogReader {
     block.end = start + length
     block.loading = true
     const loaded = (error: DiskError | null, bytesRead: number): void => {
+      // A block whose read has hung is no longer cached, so the late bytes disturb nobody.
+      if (block.failure === READ_HANGS) return
       block.valid = error === null ? bytesRead : 0
       block.end = start + block.valid
       block.loading = false
@@ -336,7 +363,10 @@ export class LogReader {
       this.readsStarted++
       this.bytesStarted += length
       const into = length === block.buffer.length ? block.buffer : block.buffer.subarray(0, length)
-      readLogFileInTurn(this.deps, owner, start, into, loaded)
+      // Consumers and the users of a shared block load less instead. Other readers wait for their own bytes.
+      const mayGiveUp = owner.purpose === 'consume' || this.blocks.get(start) === block
+      const onHung = mayGiveUp ? () => loaded(READ_HANGS, 0) : undefined
+      readLogFileInTurn(this.deps, owner, start, into, loaded, onHung)
     }
     return block
   }

@@ -1,5 +1,6 @@
 import { type Backoff, MovingMedian } from '@apogee/base'
 import type { Clock } from '@apogee/env'
+import type { HungReads } from './hung-reads.ts'
 import { READ_PURPOSES, type ReadOwner, type ReadPurpose } from './read-owner.ts'
 
 /** `status` describes about this much time, and `topGroups` about GROUPS_MS. */
@@ -77,6 +78,7 @@ export class DiskLoad {
   readonly readCount: Record<ReadPurpose, number> = byPurpose(() => 0)
   /** Called with the duration of each read. */
   onRead: (tookMs: number) => void = () => {}
+  readonly hung: Pick<HungReads, 'ranges' | 'size'>
   private readonly clock: Clock
   private readonly backoff: Backoff
   private readonly slowSyncMs: number
@@ -85,7 +87,8 @@ export class DiskLoad {
   private readonly groups: RecentSums
 
   /** `slowSyncMs`: a sync that takes longer delays senders, whatever the reason. */
-  constructor(clock: Clock, backoff: Backoff, slowSyncMs: number) {
+  constructor(clock: Clock, backoff: Backoff, slowSyncMs: number, hung: HungReads) {
+    this.hung = hung
     this.clock = clock
     this.backoff = backoff
     this.slowSyncMs = slowSyncMs

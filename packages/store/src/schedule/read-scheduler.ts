@@ -1,6 +1,7 @@
 import { Backoff } from '@apogee/base'
 import type { Clock, DiskError, DiskFile, ReadLane, Timer } from '@apogee/env'
 import { DiskLoad } from './disk-load.ts'
+import { HungReads } from './hung-reads.ts'
 import { LoopShare } from './loop-share.ts'
 import type { ReadOwner } from './read-owner.ts'
 import { OPERATION_BYTES, WaitingTurns } from './waiting-turns.ts'
@@ -55,6 +56,7 @@ class Lane {
 export class ReadScheduler {
   readonly load: DiskLoad
   readonly loop: LoopShare
+  readonly hung: HungReads
   private readonly clock: Clock
   private readonly backoff: Backoff
   private readonly urgent = new Lane('urgent')
@@ -71,7 +73,8 @@ export class ReadScheduler {
     this.clock = clock
     this.backoff = new Backoff(options, clock.monotonicMs())
     this.loop = new LoopShare(coldReadShare, clock)
-    this.load = new DiskLoad(clock, this.backoff, SLOW_SYNC_MS[flushDiskType])
+    this.hung = new HungReads(clock)
+    this.load = new DiskLoad(clock, this.backoff, SLOW_SYNC_MS[flushDiskType], this.hung)
   }
 
   /** Must be called with the duration of each sync of the commit log. */
@@ -115,21 +118,41 @@ export class ReadScheduler {
     if (!owner.isUrgent) this.backoff.spend(cost, nowMs)
   }
 
-  /** Starts a read at once, like DiskFile.read. The caller should be in a turn of `owner`. */
+  /**
+   * Starts a read at once, like DiskFile.read. The caller should be in a turn of `owner`. A read that hangs leaves its lane
+   * and calls `onHung`; it still writes to `into` and calls `done` when it returns.
+   */
   read(
     owner: ReadOwner,
-    file: Pick<DiskFile, 'read'>,
+    file: Pick<DiskFile, 'path' | 'read'>,
     into: Uint8Array,
     position: number,
     done: ReadDone,
+    onHung?: () => void,
   ): void {
     const lane = this.laneOf(owner)
     const { length } = into
     const startMs = this.clock.monotonicMs()
-    const ended: ReadDone = (error, bytesRead) => {
-      const nowMs = this.clock.monotonicMs()
+    let isInLane = true
+    const leaveLane = (): void => {
+      if (!isInLane) return
+      isInLane = false
       lane.reads--
       lane.bytes -= length
+    }
+    const hangs = (): void => {
+      leaveLane()
+      onHung?.()
+      this.serve(lane)
+    }
+    const watched = { path: file.path, position, length, ticks: 0, onHung: hangs }
+    // It only waits for the read that hangs there, and takes nothing from the disk.
+    if (onHung === undefined && this.hung.wouldHang(watched))
+      return file.read(into, 0, length, position, done, lane.name)
+    const ended: ReadDone = (error, bytesRead) => {
+      const nowMs = this.clock.monotonicMs()
+      leaveLane()
+      this.hung.ended(watched)
       const busyMs = owner.isUrgent ? 0 : nowMs - Math.max(startMs, this.readEndMs)
       this.load.noteLatency(nowMs - startMs, busyMs, nowMs)
       if (owner.isUrgent) done(error, bytesRead)
@@ -141,6 +164,7 @@ export class ReadScheduler {
       this.serve(lane)
     }
     file.read(into, 0, length, position, ended, lane.name)
+    this.hung.started(watched)
     lane.reads++
     lane.bytes += length
     this.countRead(owner, length, startMs)

@@ -99,6 +99,37 @@ test('doctor and the metrics name a disk that a backlog saturates, and the group
   deepEqual(metric(broker, 'storage_read_bytes_total', 'backup'), [0])
 })
 
+test('doctor and a metric name a read that hangs, until it returns', async () => {
+  const world = await AdminWorld.start(1, 0)
+  const node = world.node('10.0.0.1', { brokerName: 'broker-1', scrubBytesPerSecond: 0 })
+  await node.start()
+  await world.pass(500)
+  await world.topic('orders', 1)
+  const client = signedClient(world, '10.0.3.2', 'admin')
+  const queue = { topic: 'orders', queueId: 0 }
+  await world.settle(client.invoke(BROKER_1, sendRequest(queue, BODY), 3000))
+  await node.stop()
+  const broker = await node.start()
+  await world.pass(6000)
+  node.simHost.disk.faults.failWhen(
+    ({ kind, path }) => kind === 'read' && path.includes('/commitlog/'),
+    { stallMs: 20_000 },
+    1,
+  )
+  const pull = pullRequest({ ...queue, consumerGroup: 'reports', queueOffset: 0 })
+  const pulled = client.invoke(BROKER_1, pull, 30_000)
+  await world.pass(5000)
+  match(
+    (await findings(world)).join(),
+    /^warning broker-1: has disk reads that do not return.*: 30\d+ bytes at position 0 of .*commitlog\/0{20}$/,
+  )
+  deepEqual(metric(broker, 'storage_hung_reads'), [1])
+  await world.settle(pulled)
+  await world.pass(25_000)
+  deepEqual(await findings(world), [])
+  deepEqual(metric(broker, 'storage_hung_reads'), [0])
+})
+
 test('slow syncs are a warning only where sends wait for them', async () => {
   for (const flushDiskType of ['SYNC_FLUSH', 'ASYNC_FLUSH'] as const) {
     const world = await AdminWorld.start(1, 0)

@@ -21,7 +21,22 @@ export function checkLoad(target: string, runtime: RuntimeInfo): Check[] {
   if (load === 'malformed')
     return [skipped('disk-load', target, 'returned a malformed load summary')]
   const links = load.links.filter(({ isSaturated }) => isSaturated)
-  return [...checkDiskLoad(target, load.disk), ...links.map((link) => checkLink(target, link))]
+  return [
+    ...checkHungReads(target, load.disk),
+    ...checkDiskLoad(target, load.disk),
+    ...links.map((link) => checkLink(target, link)),
+  ]
+}
+
+function checkHungReads(target: string, { hungReads = [] }: DiskLoadSummary): Check[] {
+  if (hungReads.length === 0) return []
+  const places = hungReads.map(
+    ({ length, path, position }) => `${length} bytes at position ${position} of ${path}`,
+  )
+  const text = `has disk reads that do not return, so their readers wait: ${places.join('; ')}`
+  const hint =
+    "check the kernel log and the disk's health; if this continues, fail over to another copy and replace the disk"
+  return [warning('disk-load', target, text, hint)]
 }
 
 function checkDiskLoad(target: string, disk: DiskLoadSummary): Check[] {

@@ -156,3 +156,15 @@ test('in every situation: a slave skips nothing, and lets nobody spin without it
     }
   }
 })
+
+test('a master whose disk hangs sends the consumer to a slave that has the message, and otherwise lets it wait', () => {
+  const hung = {
+    status: 'MESSAGE_WAS_REMOVING',
+    offset: 5,
+    nextBeginOffset: 5,
+    isHung: true,
+  } as const
+  const retry = 'MESSAGE_WAS_REMOVING -> PULL_RETRY_IMMEDIATELY next 5'
+  equal(told({ ...hung, slaveHasIt: true }), `${retry} to 1 wait no`)
+  equal(told(hung), `${retry} to 0 wait time`)
+})

@@ -16,6 +16,8 @@ export class PullSituation {
   slavesAreRead = false
   /** On a master: whether some slave has the messages that were read. */
   slaveHasIt = false
+  /** Whether this broker's disk hangs at the next message. */
+  isHung = false
   /** This broker's brokerId; 0 on a master. */
   brokerId = 0
   /** On a slave: whether its master is there. */
@@ -67,11 +69,18 @@ export function advise(into: PullAdvice, situation: PullSituation): void {
   if (isUnread(situation)) into.wait = 'time'
   if (situation.brokerId === 0) {
     into.suggestWhichBrokerId = fromMaster(situation)
+    if (situation.isHung && situation.slaveHasIt) sendToSlave(into, situation)
     return
   }
   into.suggestWhichBrokerId = fromSlave(situation)
   if (situation.isCalledBack && situation.isMasterAlive) sendBack(into, situation)
   else if (!situation.checksOffset) stayInPlace(into, situation)
+}
+
+/** Also without slaveReadEnable, as when the master is down. The store has already paused this pull. */
+function sendToSlave(into: PullAdvice, { groupSlowBrokerId }: PullSituation): void {
+  into.suggestWhichBrokerId = groupSlowBrokerId
+  into.wait = 'no'
 }
 
 /** Sends the consumer to the master at once, with the same offset. */

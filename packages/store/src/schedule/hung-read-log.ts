@@ -1,0 +1,21 @@
+import type { StoreLogger } from '../store-logger.ts'
+import type { HungReads } from './hung-reads.ts'
+
+/** A disk that hangs everywhere would otherwise cause a line for each read. */
+const LOGGED_MAX = 8
+
+/** Logs the places of the first hung reads, and the return of the last one. */
+export function logHungReads(hung: HungReads, log: StoreLogger): void {
+  let logged = 0
+  hung.onChange = ({ length, path, position }, isHung) => {
+    if (isHung && logged++ < LOGGED_MAX) {
+      log.warn(
+        { event: 'read_hung', path, position, length },
+        'A disk read has not returned for 3 s; readers of these bytes wait. Check the kernel log and the disk',
+      )
+    } else if (hung.size === 0) {
+      logged = 0
+      log.info({ event: 'reads_resumed' }, 'All hung disk reads have returned')
+    }
+  }
+}

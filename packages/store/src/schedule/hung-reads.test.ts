@@ -1,0 +1,150 @@
+import { deepEqual, equal, ok } from 'node:assert/strict'
+import { test } from 'node:test'
+import { messageStoreDefaults } from '../options.ts'
+import type { GetResult } from '../read/get-message.ts'
+import { makeWorld, type Sent, TestStore } from '../testing/store-fixture.ts'
+
+const PAGE = 4096
+const HANG_MS = 120_000
+const QUEUES = 4
+const BODY = Buffer.alloc(1000, 'b')
+
+/** A backlog on disk in which one page hangs. */
+class WeakDisk {
+  readonly it: TestStore
+  readonly sent: Sent[] = []
+  page = 0
+  /** The reads that have touched the page. */
+  hangs = 0
+
+  constructor(seed: number) {
+    const { pendingBytesMax, readBlocksMax } = messageStoreDefaults
+    this.it = new TestStore(makeWorld(seed), {
+      commitLogFileSize: 8 << 20,
+      consumeQueueFileSize: 20 * 8000,
+      indexEntries: 1 << 16,
+      readBlockSize: 16 << 10,
+      scrubBytesPerSecond: 0,
+      pendingBytesMax,
+      readBlocksMax,
+    })
+  }
+
+  /** Message `i` is in queue `queueOf(i)`. The page in which message `weak` begins hangs. */
+  async fill(queueOf: (i: number) => number, weak: number): Promise<this> {
+    const { it, sent } = this
+    it.store.open()
+    for (let i = 0; i < 1600; i++) {
+      sent.push(it.send({ queueId: queueOf(i), body: BODY }))
+      if (i % 100 === 99) it.runUntilAcks(i + 1)
+    }
+    await it.runFor(3000)
+    this.page = Math.floor(sent[weak]!.physicalOffset / PAGE) * PAGE
+    it.world.disk.faults.failWhen(
+      ({ kind, length, path, position }) => {
+        const hangs =
+          kind === 'read' && path.includes('/commitlog/') && this.touches(position, length)
+        if (hangs) this.hangs++
+        return hangs
+      },
+      { stallMs: HANG_MS },
+    )
+    return this
+  }
+
+  touches(position: number, length: number): boolean {
+    return position < this.page + PAGE && position + length > this.page
+  }
+
+  /** Pulls a queue to its end. The result is updated meanwhile. */
+  consume(group: string, queueId: number): { offset: number; count: number; hungPulls: number } {
+    const { store } = this.it
+    const progress = { offset: 0, count: 0, hungPulls: 0 }
+    const limits = { maxCount: 32, maxBytes: 1 << 18, diskMaxCount: 32, diskMaxBytes: 1 << 18 }
+    const pulled = ({ count, isHung, nextBeginOffset }: GetResult): void => {
+      progress.offset = nextBeginOffset
+      progress.count += count
+      if (isHung) progress.hungPulls++
+      if (nextBeginOffset < store.maxOffset('T', queueId)) this.it.world.clock.after(1, pull)
+    }
+    const pull = (): void => {
+      const { offset } = progress
+      store.getMessage({ group, topic: 'T', queueId, offset, filter: null, ...limits }, pulled)
+    }
+    pull()
+    return progress
+  }
+}
+
+const LAYOUTS: Readonly<Record<string, (i: number) => number>> = {
+  'interleaved queues': (i) => i % QUEUES,
+  'runs of ten': (i) => Math.floor(i / 10) % QUEUES,
+  'one queue after the other': (i) => Math.floor(i / 400),
+}
+
+for (const [name, queueOf] of Object.entries(LAYOUTS)) {
+  test(`a hung page holds up only the messages in it, and none is skipped: ${name}`, async () => {
+    for (const weak of [1, 405, 903, 1333]) {
+      const disk = await new WeakDisk(weak).fill(queueOf, weak)
+      const { it, sent } = disk
+      const queueIds = Array.from({ length: QUEUES }, (_, queueId) => queueId)
+      const consumers = queueIds.map((queueId) => disk.consume('group', queueId))
+      const reachable = queueIds.map((queueId) => {
+        const own = sent.filter((_, i) => queueOf(i) === queueId)
+        return (
+          own.find(({ physicalOffset, size }) => disk.touches(physicalOffset, size))?.queueOffset ??
+          400
+        )
+      })
+      const counts = (): number[] => consumers.map(({ count }) => count)
+      await it.runFor(15_000)
+      deepEqual(counts(), reachable, `message ${weak}`)
+
+      const { hangs } = disk
+      await it.runFor(30_000)
+      equal(disk.hangs, hangs, 'repeated pulls start no further read')
+      const repeats = Math.max(...consumers.map(({ hungPulls }) => hungPulls))
+      ok(repeats > 20 && repeats <= 45, `${repeats} repeated pulls`)
+
+      it.world.disk.faults.clear()
+      await it.runFor(HANG_MS)
+      deepEqual(counts(), [400, 400, 400, 400])
+      const events = new Set(
+        it.logs.filter(({ level }) => level !== 'debug').map(({ event }) => event),
+      )
+      ok(events.has('reads_resumed'))
+      deepEqual(
+        it.logs.filter(
+          ({ event, level }) => level !== 'info' && level !== 'debug' && event !== 'read_hung',
+        ),
+        [],
+      )
+    }
+  })
+}
+
+test('a hung read is reported within 5 s, and the broker waits for it when it reads for itself', async () => {
+  const disk = await new WeakDisk(1).fill(() => 0, 100)
+  const { it } = disk
+  const { physicalOffset, size } = disk.sent[100]!
+  const own = it.getAwaited({ offset: 100, maxCount: 1, diskMaxCount: 1 })
+  equal((await own).count, 1)
+  const [{ fields } = { fields: {} }] = it.events('read_hung')
+  const path = `${it.store.options.root}/commitlog/${'0'.repeat(20)}`
+  deepEqual(fields, { event: 'read_hung', path, position: physicalOffset, length: size })
+})
+
+test('a disk that hangs everywhere gets a bounded number of reads and log lines', async () => {
+  const disk = await new WeakDisk(1).fill((i) => i % 400, 0)
+  const { it } = disk
+  let reads = 0
+  it.world.disk.faults.failWhen(
+    ({ kind, path }) => kind === 'read' && path.includes('/commitlog/') && ++reads > 0,
+    { stallMs: HANG_MS },
+  )
+  for (let queueId = 0; queueId < 400; queueId++) disk.consume('group', queueId)
+  await it.runFor(100_000)
+  equal(it.store.diskLoad.hung.size, 128)
+  ok(reads < 200, `${reads} reads`)
+  equal(it.events('read_hung').length, 8)
+})

@@ -1,0 +1,113 @@
+import type { Clock, Timer } from '@apogee/env'
+
+/** Ticks are counted instead of time, so that a pause of the process makes no read look hung. */
+const TICK_MS = 1000
+const HUNG_TICKS = 4
+/** Further reads keep their share of the lane, so that a disk that hangs everywhere gets a bounded number of reads. */
+const HUNG_MAX = 128
+/** The kernel reads whole pages. */
+const PAGE_BYTES = 4096
+
+export interface FileRange {
+  readonly path: string
+  readonly position: number
+  readonly length: number
+}
+
+export interface WatchedRead extends FileRange {
+  ticks: number
+  readonly onHung: () => void
+}
+
+/** Finds the reads of a store that have not returned for 3 to 4 s, as while a disk retries a weak sector. */
+export class HungReads {
+  /** Called when a read is found to hang, and again when it has returned. */
+  onChange: (range: FileRange, isHung: boolean) => void = () => {}
+  private readonly clock: Clock
+  private readonly running = new Set<WatchedRead>()
+  private readonly hung = new Set<WatchedRead>()
+  private readonly paused: (() => void)[] = []
+  private timer: Timer | null = null
+
+  constructor(clock: Clock) {
+    this.clock = clock
+  }
+
+  get size(): number {
+    return this.hung.size
+  }
+
+  /** Returns the ranges of the hung reads. The shortest come first, because they locate the fault best. */
+  ranges(): FileRange[] {
+    return [...this.hung]
+      .map(({ length, path, position }) => ({ path, position, length }))
+      .sort((a, b) => a.length - b.length)
+  }
+
+  /** Whether the range has all pages of a hung read, so that reading it would hang too. */
+  wouldHang(range: FileRange): boolean {
+    return this.some(
+      range,
+      (one) => firstPage(range) <= firstPage(one) && lastPage(range) >= lastPage(one),
+    )
+  }
+
+  /** Whether the range shares a page with a hung read. */
+  mayHang(range: FileRange): boolean {
+    return this.some(
+      range,
+      (one) => firstPage(range) <= lastPage(one) && lastPage(range) >= firstPage(one),
+    )
+  }
+
+  /** Runs `task` within a second. It paces the clients that ask for a hung place again. */
+  pause(task: () => void): void {
+    this.paused.push(task)
+    this.timer ??= this.clock.after(TICK_MS, this.tick)
+  }
+
+  /** @internal */
+  started(read: WatchedRead): void {
+    this.running.add(read)
+    this.timer ??= this.clock.after(TICK_MS, this.tick)
+  }
+
+  /** @internal */
+  ended(read: WatchedRead): void {
+    this.running.delete(read)
+    if (this.hung.delete(read)) this.onChange(read, false)
+    if (this.running.size > 0 || this.paused.length > 0) return
+    this.timer?.cancel()
+    this.timer = null
+  }
+
+  private some({ path }: FileRange, matches: (one: FileRange) => boolean): boolean {
+    for (const one of this.hung) if (one.path === path && matches(one)) return true
+    return false
+  }
+
+  private readonly tick = (): void => {
+    const paused = this.paused.splice(0)
+    const found: WatchedRead[] = []
+    for (const read of this.running) {
+      if (++read.ticks < HUNG_TICKS || this.hung.size >= HUNG_MAX) continue
+      this.running.delete(read)
+      this.hung.add(read)
+      found.push(read)
+    }
+    this.timer = this.running.size > 0 ? this.clock.after(TICK_MS, this.tick) : null
+    for (const read of found) {
+      this.onChange(read, true)
+      read.onHung()
+    }
+    for (const task of paused) task()
+  }
+}
+
+function firstPage({ position }: FileRange): number {
+  return Math.floor(position / PAGE_BYTES)
+}
+
+function lastPage({ length, position }: FileRange): number {
+  return Math.floor((position + length - 1) / PAGE_BYTES)
+}
