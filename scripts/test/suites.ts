@@ -60,6 +60,8 @@ export const SUITES: readonly Suite[] = [
       concurrency: 2,
       needsRoot: true,
       tools: [
+        'gcc',
+        '/usr/include/stdio.h=libc6-dev',
         'mkfs.ext4=e2fsprogs',
         'mkfs.xfs=xfsprogs',
         'losetup=mount',
