@@ -11,6 +11,7 @@ const PLAN: Readonly<Record<string, string>> = {
   'everyday-raft': EVERYDAY,
   'everyday-grpc': EVERYDAY,
   'peer-latency': JAVA,
+  grpc: `${JAVA} --jvm-warmup 40`,
   // Together, the rounds on many queues include one checkpoint.
   queues: `${JAVA} --seconds 12`,
   // It needs root. A longer round would outlast the backup and the catch-up.
@@ -18,6 +19,8 @@ const PLAN: Readonly<Record<string, string>> = {
   production: '--warmup 30',
   'send-async': '--candidates apogee,apache,nats --jvm-warmup 120',
   'send-sync': '--candidates apogee,apache,nats --shapes 1x64 --seconds 2 --jvm-warmup 120',
+  // DLedger needs minutes of warm-up, so only `production` includes it. A longer run would need more disk space.
+  'raft-writes': '--candidates apogee,nats --shapes 1x64,16x4,1x1024 --warmup 10 --seconds 2',
   security: '',
   // A longer run would need more disk space.
   batches: '--warmup 10 --seconds 2',

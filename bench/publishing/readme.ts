@@ -59,6 +59,12 @@ const ROWS: readonly (Workload & { zh: string })[] = [
     source: ['everyday', '1000/s', 'p99Ms'],
     candidates: { apogee: 'apogee', apache: 'apache' },
   },
+  {
+    en: 'The same at 4,000 messages per second, ms',
+    zh: '同上，每秒 4,000 条消息（ms）',
+    source: ['everyday', '4000/s', 'p99Ms'],
+    candidates: { apogee: 'apogee', apache: 'apache' },
+  },
   { ...MEMORY, zh: '单节点满载时的常驻内存（MiB）' },
 ]
 

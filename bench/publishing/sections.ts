@@ -39,6 +39,32 @@ Kafka's latency includes its producer's default \`linger.ms\` of 5 ms.`,
     ],
   },
   {
+    heading: 'The gRPC SDK',
+    text: `A Java application sends and consumes at a fixed rate. CPU time is per delivered message, and includes background work.
+Apache runs its proxy in the broker's process.`,
+    workloads: [['gRPC SDK', 'grpc', 'fixed']],
+    columns: [
+      ['Peak, messages/s', 'perSecond', 'peak'],
+      ['Rate, messages/s', 'rate'],
+      ['Server CPU, µs', 'serverMicrosPerMessage'],
+      ...LOSSES,
+    ],
+  },
+  {
+    heading: 'Sends to three replicas',
+    text: `Apogee syncs to disk before it acknowledges, and NATS with its defaults does not. CPU time is per message, for all replicas.`,
+    workloads: [
+      ['1x64', 'raft-writes', '1x64'],
+      ['16x4', 'raft-writes', '16x4'],
+      ['1x1024', 'raft-writes', '1x1024'],
+    ],
+    columns: [
+      ['Messages/s', 'perSecond'],
+      ['CPU, µs', 'cpuMicrosPerMessage'],
+    ],
+    candidates: { apogee: PRODUCTS.apogee, nats: PRODUCTS.nats, 'nats-sync': PRODUCTS.natsSync },
+  },
+  {
     heading: 'Many queues',
     text: `A Java producer sends as fast as a consumer of all queues can follow. CPU time is per message.
 A RocketMQ consumer pulls each queue separately, so on many queues it needs about one pull per message.`,
