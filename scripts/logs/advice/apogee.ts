@@ -72,6 +72,8 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Give the container a writable /dev/shm, as Docker, podman and Kubernetes do by default.',
   shutdown_forced:
     'Expected if you sent a second signal; otherwise check `reason`. The store is recovered at the next startup.',
+  shutdown_read_hung:
+    'See `read_hung`. If `exitCode` is 0, the store was closed cleanly, although the process ends with a signal.',
   shutdown_timeout:
     'Check for a slow or stalled disk, and raise `--shutdown-timeout` if the server needs more time. The store is recovered at the next startup.',
   slave_not_in_sync:

@@ -104,6 +104,8 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
     'Check disk health. The store rebuilds the entries, and then logs `consume_queue_repaired`.',
   missing_log_file_failed:
     'If the files return, reset the offsets of their consumer groups. If `config/missingLog.json` is damaged, delete it.',
+  read_hung:
+    'Check the kernel log and the health of the disk. If this continues, fail over to another copy and replace the disk.',
   store_restored:
     'Expected after a restore. Otherwise, stop the broker and check which volumes are mounted.',
   queues_rebuilt:

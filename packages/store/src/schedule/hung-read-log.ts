@@ -11,7 +11,7 @@ export function logHungReads(hung: HungReads, log: StoreLogger): void {
     if (isHung && logged++ < LOGGED_MAX) {
       log.warn(
         { event: 'read_hung', path, position, length },
-        'A disk read has not returned for 3 s; readers of these bytes wait. Check the kernel log and the disk',
+        'A disk read has not returned for 3 s; readers of these bytes wait',
       )
     } else if (hung.size === 0) {
       logged = 0
