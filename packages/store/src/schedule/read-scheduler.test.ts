@@ -20,7 +20,8 @@ function setUp(coldReadShare = 0.1) {
     endOfEvent: (task) => sim.endOfEvent(task),
   }
   const reads = new ReadScheduler({ flushDiskType: 'SYNC_FLUSH', coldReadShare }, clock)
-  const file: Pick<DiskFile, 'read'> = {
+  const file: Pick<DiskFile, 'path' | 'read'> = {
+    path: 'file',
     read: (_into, _at, length, _position, done) => void sim.after(1, () => done(null, length)),
   }
   return { sim, time, clock, reads, file }
@@ -28,7 +29,7 @@ function setUp(coldReadShare = 0.1) {
 
 const group = (name: string): ReadOwner => ({ purpose: 'consume', name, isUrgent: false })
 const LARGE = Buffer.alloc(512 << 10)
-const hung: Pick<DiskFile, 'read'> = { read: () => {} }
+const hung: Pick<DiskFile, 'path' | 'read'> = { path: 'hung', read: () => {} }
 
 test('background work takes its share of the event loop while producers send, and all of it afterwards', () => {
   const { clock, reads, sim, time } = setUp()
