@@ -1,13 +1,13 @@
 // The primary site is lost, its standby takes over, and the operator switches back when the site has returned.
-import { deepEqual, match } from 'node:assert/strict'
+import { deepEqual, equal, match } from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import { startJavaClient } from '../harness/java-client.ts'
-import { codes, createGroup } from '../harness/raw-client.ts'
-import { pullFields } from '../harness/read-queue.ts'
+import { createGroup } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
-import { eventually, GROUP, labels, request, Site, served, stored, TOPIC } from './site.ts'
+import { COMMAND_POLL_MS, eventually, labels, Site, served, stored, TOPIC } from './site.ts'
 
 const CONSUMERS = ['push', 'ordered', 'lite-pull', 'broadcast']
 /** A Java consumer renews its locks and its assignment every 20 s, and a pending pull times out after 30 s. */
@@ -40,6 +40,24 @@ async function bringBack(
   await Promise.all(nodes.map((node) => node.start()))
   for (const node of nodes) await eventually(() => deepEqual(stored(node, sent), sent))
   await first.command('standby', 'switch', '--dry-run')
+}
+
+/** A planned switch needs a quorum, so only a second disaster promotes one member of three. The others return after that. */
+async function promoteOneMember(first: Site, second: Site, sent: readonly string[]): Promise<void> {
+  const member = first.cluster.nodes[0]!
+  await member.start()
+  await eventually(() => deepEqual(stored(member, sent), sent))
+  await eventually(async () => {
+    const { stderr } = await first.run('standby', 'switch', '--dry-run')
+    match(stderr, /STANDBY_NO_QUORUM/)
+  }, COMMAND_POLL_MS)
+  await second.cluster.master.kill()
+  // The command waits for a leader, which one member cannot elect.
+  const switched = first.run('standby', 'switch', '--accept-loss', '--yes')
+  await eventually(() => match(readFileSync(member.outputFile, 'utf8'), /"site_promoted"/))
+  await Promise.all([first.cluster.startNodes(), second.cluster.startNodes()])
+  const { code, stderr } = await switched
+  equal(code, 0, stderr)
 }
 
 /** Starts one consumer of each kind. Returns a function that waits until each has received the given messages. */
@@ -106,18 +124,12 @@ for (const count of [1, 2]) {
     await first.send(labels('unreplicated', 30))
     await cluster.waitUntilInSync()
     await failOver(first, second, later)
-    await bringBack(first, cluster.nodes.slice(0, count), later)
-    // The command waits for a leader, which one member cannot elect.
-    const switched = first.run('standby', 'switch', '--yes')
-    await eventually(async () => {
-      const pull = pullFields({ group: GROUP, topic: TOPIC, queueId: 0 }, 0)
-      const { remark } = await request(second.cluster.master, codes.pullMessage, pull)
-      match(remark ?? '', /BROKER_IS_STANDBY/)
-    })
-    if (count > 1) await switched
-
-    await cluster.startNodes()
-    await switched
+    if (count === 1) await promoteOneMember(first, second, later)
+    else {
+      await bringBack(first, cluster.nodes.slice(0, count), later)
+      await first.command('standby', 'switch')
+      await cluster.startNodes()
+    }
     await first.untilServed([...REPLICATED, ...later])
     await cluster.waitUntilInSync()
     deepEqual(await first.send(['next']), [REPLICATED.length + later.length])
