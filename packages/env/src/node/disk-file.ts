@@ -166,11 +166,19 @@ export class NodeDiskFile implements DiskFile {
         this.readRest(into, offset, length, position, total + count, done, lane)
       }
     }
-    const { fd } = this
+    const { fd, path } = this
     const [at, rest, from] = [offset + total, length - total, position + total]
     if (lane === undefined) read(fd, into, at, rest, from, ended)
     else
-      readThreads.submit(lane, { fd, into, offset: at, length: rest, position: from, done: ended })
+      readThreads.submit(lane, {
+        fd,
+        path,
+        into,
+        offset: at,
+        length: rest,
+        position: from,
+        done: ended,
+      })
   }
 
   private writeOne(bytes: Uint8Array, offset: number, position: number, done: Done): void {

@@ -36,7 +36,7 @@ function readMany(threads: ReadThreads, lane: ReadLane, fd: number): Promise<(st
         const isRight = into.subarray(10).equals(CONTENT.subarray(position, position + 1000))
         resolve(error?.code ?? (isRight ? null : 'wrong bytes'))
       }
-      threads.submit(lane, { fd, into, offset: 10, length: 1000, position, done })
+      threads.submit(lane, { fd, path: 'file', into, offset: 10, length: 1000, position, done })
     })
   return Promise.all(Array.from({ length: 100 }, (_, i) => one(i * 7001)))
 }
@@ -96,7 +96,7 @@ test('a single read starts no worker', async (t) => {
   const start = t.mock.fn(startDiskWorker)
   const threads = new ReadThreads(start)
   for (const lane of ['urgent', 'background'] as const) {
-    const read = { fd, into: Buffer.alloc(8), offset: 0, length: 8, position: 0 }
+    const read = { fd, path: 'file', into: Buffer.alloc(8), offset: 0, length: 8, position: 0 }
     await new Promise((done) => threads.submit(lane, { ...read, done }))
   }
   equal(start.mock.callCount(), 0)

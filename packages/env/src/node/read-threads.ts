@@ -20,6 +20,7 @@ const RESTART_MS = 60_000
 /** One `pread`. It may return fewer bytes than asked for. */
 export interface ThreadRead {
   readonly fd: number
+  readonly path: string
   readonly into: Uint8Array
   readonly offset: number
   readonly length: number

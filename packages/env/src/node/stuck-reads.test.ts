@@ -34,12 +34,9 @@ const WORKER = `
 
 test('a stuck read holds up neither its batch nor later reads, and reads of its page take no thread', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'apogee-reads-'))
-  writeFileSync(join(folder, 'file'), CONTENT)
-  const fd = openSync(join(folder, 'file'), 'r')
-  t.after(() => {
-    closeSync(fd)
-    rmSync(folder, { recursive: true })
-  })
+  const path = join(folder, 'file')
+  writeFileSync(path, CONTENT)
+  t.after(() => rmSync(folder, { recursive: true }))
   const state = new Int32Array(new SharedArrayBuffer(8))
   const url = new URL('./read-batch.ts', import.meta.url).href
   let isReady = false
@@ -51,8 +48,12 @@ test('a stuck read holds up neither its batch nor later reads, and reads of its 
   const isReadRight = (position: number): Promise<boolean> =>
     new Promise((resolve) => {
       const into = Buffer.alloc(1024)
-      const done = (): void => resolve(into.equals(CONTENT.subarray(position, position + 1024)))
-      threads.submit('urgent', { fd, into, offset: 0, length: 1024, position, done })
+      const fd = openSync(path, 'r')
+      const done = (): void => {
+        closeSync(fd)
+        resolve(into.equals(CONTENT.subarray(position, position + 1024)))
+      }
+      threads.submit('urgent', { fd, path, into, offset: 0, length: 1024, position, done })
     })
   const readAll = async (positions: number[]): Promise<void> =>
     ok((await Promise.all(positions.map(isReadRight))).every(Boolean))
@@ -77,14 +78,14 @@ test('a stuck read holds up neither its batch nor later reads, and reads of its 
 
 test('a read that only overlaps a stuck one gets a thread, until threads are scarce', () => {
   const stuck = new StuckReads(2)
-  const wide = { fd: 3, position: 0, length: 4 * PAGE }
+  const wide = { path: 'log', position: 0, length: 4 * PAGE }
   const resumed: number[] = []
-  const joins = (position: number, fd = 3): boolean =>
-    stuck.join({ fd, position, length: 10 }, () => resumed.push(position))
+  const joins = (position: number, path = 'log'): boolean =>
+    stuck.join({ path, position, length: 10 }, () => resumed.push(position))
   stuck.add(wide)
   equal(joins(PAGE), false)
-  stuck.add({ fd: 3, position: 9 * PAGE, length: 1 })
-  deepEqual([joins(PAGE), joins(PAGE, 4), joins(4 * PAGE)], [true, false, false])
+  stuck.add({ path: 'log', position: 9 * PAGE, length: 1 })
+  deepEqual([joins(PAGE), joins(PAGE, 'queue'), joins(4 * PAGE)], [true, false, false])
   stuck.release(wide)
   deepEqual(resumed, [PAGE])
 })

@@ -2,7 +2,8 @@
 const PAGE_BYTES = 4096
 
 interface FileRead {
-  readonly fd: number
+  /** Queue and index files are opened for each read, so their descriptors differ. */
+  readonly path: string
   readonly position: number
   readonly length: number
 }
@@ -32,7 +33,7 @@ export class StuckReads {
       const [from, to] = pagesOf(stuck)
       const joins =
         this.size < this.scarceAt ? first <= from && last >= to : first <= to && last >= from
-      if (stuck.fd !== read.fd || !joins) continue
+      if (stuck.path !== read.path || !joins) continue
       waiting.push(resume)
       return true
     }
