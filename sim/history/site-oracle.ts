@@ -15,20 +15,24 @@ interface History {
   readonly scene: Scene
   readonly oracle: Oracle
   readonly producer: Producer
-  consumer(kind: 'restarted'): Consumer
+  consumer(kind: 'prompt' | 'restarted'): Consumer
 }
 
 function saysReady({ services }: Server): boolean {
   return services?.siteFile.isStandby === true && services.site.status()?.notReady?.length === 0
 }
 
+/** No broker knows of the slower group before its first read. */
+function consumedIn(history: History): string[] {
+  const slower = [...history.consumer('restarted').received]
+  return slower.length > 0 ? slower : [...history.consumer('prompt').received]
+}
+
 /** A standby that says "ready" is ready, and neither cluster affects the other. */
 export async function checkSites(history: History): Promise<void> {
   const { oracle, scene } = history
   // A standby needs only the unconsumed messages.
-  for (const name of scene.ledger.has('short standby')
-    ? history.consumer('restarted').received
-    : [])
+  for (const name of scene.ledger.has('short standby') ? consumedIn(history) : [])
     scene.ledger.messages.get(name)!.isExpired = true
   const lies = (): string[] =>
     scene.brokers.filter(saysReady).flatMap((one) => {
