@@ -165,6 +165,14 @@ function lossTexts(steps: readonly SwitchStep[]): string[] {
     )
 }
 
+function outcomeText({ problems, results }: SwitchResult, nameservers: string): string {
+  const advice = `point applications at ${nameservers}`
+  if (problems.length === 0) return `this site is the primary: ${advice}`
+  return problems.every(({ target }) => results.some(({ brokerName }) => brokerName === target))
+    ? `this site is the primary, but does not accept sends yet: remove the cause, and ${advice}`
+    : 'the switch has failed or is incomplete: remove the cause, and repeat the command'
+}
+
 /** Codes 106, 28, 26, and SWITCH_SITE. */
 export const standbySwitch: AdminCommand = command<
   SwitchPlanOptions & { isDry?: boolean; wait: number }
@@ -228,11 +236,7 @@ export const standbySwitch: AdminCommand = command<
       signal,
     })
     const { problems, results } = result
-    const notes = [
-      problems.length > 0
-        ? 'the switch has failed or is incomplete: remove the cause, and repeat the command'
-        : `this site is the primary: point applications at ${admin.transport.namesrvAddrs.join(';')}`,
-    ]
+    const notes = [outcomeText(result, admin.transport.namesrvAddrs.join(';'))]
     if (lossTexts(results).length > 0)
       notes.push('when the other site is back, run `apogee standby unreplicated`')
     return stepTable(results, { problems, notes, warnings: switchWarnings(result) })

@@ -210,6 +210,37 @@ test('in a disaster, a name without a standby does not block the others', async 
   deepEqual(await accepts(world, world.admin), [true, false])
 })
 
+test('a read-only standby is promoted in a disaster, and the output has its loss and the cause', async () => {
+  const world = await TwoSites.open('masters')
+  world.standbys[0]!.values.brokerPermission = 4
+  await world.boot(world.standbys[0]!)
+  await world.pass(8000)
+  for (const primary of world.primaries) await primary.stop()
+  await world.pass(8000)
+  const startMs = world.world.clock.monotonicMs()
+  const { notes, problems, warnings } = await world.run('standby switch', { acceptsLoss: true })
+  ok(world.world.clock.monotonicMs() - startMs < 20_000)
+  match(
+    problems!.map(({ message }) => message).join(),
+    /^broker-1 is the primary here, but rejects sends, because it has brokerPermission=4/,
+  )
+  match(notes!.join(), /does not accept sends yet.*point applications at.*standby unreplicated/)
+  match(warnings!.join(), /broker-1 takes over without the other site/)
+})
+
+test('a switch that has waited for its standby does not warn that it is behind', async () => {
+  const world = await TwoSites.open('masters')
+  await world.run('standby switch')
+  const isBehind = ({ warnings }: { warnings: readonly string[] }): boolean =>
+    warnings.join().includes('STANDBY_BEHIND')
+  for (let polls = 0; !isBehind(await world.settle(world.first.standby.plan())); polls++) {
+    ok(polls < 200, 'the new standby was never behind')
+    await world.pass(20)
+  }
+  const result = await world.settle(world.first.standby.switch())
+  deepEqual([result.problems, isBehind(result)], [[], false])
+})
+
 test('a standby that does not judge itself is judged by the command', async (t) => {
   const world = await TwoSites.open('masters')
   for (const { broker } of world.standbys) {

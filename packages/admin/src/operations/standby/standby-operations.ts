@@ -1,4 +1,4 @@
-import { ApogeeRequestCode, type SiteStatus } from '@apogee/protocol'
+import { ApogeeRequestCode, NotReady, type SiteStatus } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { type Answers, askServers, inParallel, tryEach } from '../answers.ts'
@@ -98,7 +98,8 @@ export class StandbyOperations {
     return {
       results,
       problems: [...skipped, ...problems],
-      warnings: plan.warnings,
+      // The switch has waited for a standby that was behind, or reports that as a problem.
+      warnings: plan.warnings.filter((text) => !text.endsWith(`[${NotReady.BEHIND}]`)),
       standbyOf: (await isConfigured) ? null : (known[0] ?? namesrvAddrs.join(';')),
     }
   }

@@ -40,14 +40,17 @@ export async function runSwitch(
     const all = await Promise.all(some.map((one) => tryEach([one], () => one.step.brokerName, run)))
     return { results: all.flatMap(({ results }) => results), problems: problemsOf(...all) }
   }
-  if (options.acceptsLoss)
-    return await each(names, async (name) =>
-      untilWritable(
-        transport,
-        { ...name, step: await takeOver(transport, name, options) },
-        options,
-      ),
-    )
+  if (options.acceptsLoss) {
+    // A name that was promoted is a result even if it rejects sends, because its loss must be reported.
+    const takenOver = new Map<string, SwitchStep>()
+    const { problems, results } = await each(names, async (name) => {
+      const step = await takeOver(transport, name, options)
+      if (step.action === 'promote') takenOver.set(step.brokerName, step)
+      return await untilWritable(transport, { ...name, step }, options)
+    })
+    const rejecting = problems.flatMap(({ target }) => takenOver.get(target) ?? [])
+    return { results: [...results, ...rejecting], problems }
+  }
   const planned = names.filter(({ step }) => step.action === 'switch')
   const refused = await switchTogether(transport, planned, options)
   const promoted = names.filter(({ step }) => !isAbout(refused, step))
@@ -133,7 +136,10 @@ async function untilWritable(
         ? await rejectionOf(transport, master, ignoresSettings)
         : null
     if (master !== undefined && rejection === null) return { ...step, address: master.address }
-    if (rejection !== null) cause = `rejects sends, because ${rejection}`
+    if (rejection !== null) cause = `rejects sends, because ${rejection.reason}`
+    // Only a Raft group can replace a master whose settings reject sends.
+    const isFinal = rejection?.kind === 'setting' && !master!.runtime?.has('raftRole')
+    if (isFinal && step.action === 'promote') break
     if (broker !== undefined && clock.monotonicMs() >= askMs) {
       const isRunning = (await readAgain(transport, broker)).site?.role === 'primary'
       if (isRunning) endMs = Math.min(endMs, clock.monotonicMs() + SWITCH_TIMEOUT_MS)
@@ -149,13 +155,13 @@ async function rejectionOf(
   transport: AdminTransport,
   master: SiteBroker,
   ignoresSettings = false,
-): Promise<string | null> {
+): Promise<SendObstacle | null> {
   const facts = (await readSendFacts(transport, [master])).get(master.address)
   const obstacle = sendObstacleOf(master, facts) ?? slaveShortage(master, facts?.config)
   // A retirement has begun at the other site.
   const isRetiring = obstacle?.kind === 'route' && runtimeNumber(master.runtime, 'retirementStage')
   const isIntended = isRetiring || (obstacle?.kind === 'setting' && ignoresSettings)
-  return obstacle === null || isIntended ? null : obstacle.reason
+  return isIntended ? null : obstacle
 }
 
 /** Such a master stores messages, but applications that expect SEND_OK must not move yet. */
