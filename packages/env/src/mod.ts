@@ -1,6 +1,7 @@
 export { applyNow } from './apply-now.ts'
 export { discardSocket, NO_EVENTS } from './discard-socket.ts'
 export { DiskFailure, diskFailure } from './failures.ts'
+export { coversPages, type FileRange, sharesPage } from './file-range.ts'
 export { ForwardingSocket } from './forwarding-socket.ts'
 export { IdleCache } from './idle-cache.ts'
 export type {

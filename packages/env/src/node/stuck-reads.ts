@@ -1,16 +1,8 @@
-/** The kernel reads whole pages. */
-const PAGE_BYTES = 4096
-
-interface FileRead {
-  /** Queue and index files are opened for each read, so their descriptors differ. */
-  readonly path: string
-  readonly position: number
-  readonly length: number
-}
+import { coversPages, type FileRange, sharesPage } from '../file-range.ts'
 
 /** The reads in which a thread is stuck, and the reads that wait for them without a thread. */
 export class StuckReads {
-  private readonly joined = new Map<FileRead, (() => void)[]>()
+  private readonly joined = new Map<FileRange, (() => void)[]>()
   private readonly scarceAt: number
 
   /** With `scarceAt` stuck reads, no further thread is risked on a page that one of them reads. */
@@ -22,18 +14,15 @@ export class StuckReads {
     return this.joined.size
   }
 
-  add(read: FileRead): void {
+  add(read: FileRange): void {
     if (!this.joined.has(read)) this.joined.set(read, [])
   }
 
   /** Returns true if `read` has all pages of a stuck read. `resume` is then called when that one has returned. */
-  join(read: FileRead, resume: () => void): boolean {
-    const [first, last] = pagesOf(read)
+  join(read: FileRange, resume: () => void): boolean {
+    const joins = this.size < this.scarceAt ? coversPages : sharesPage
     for (const [stuck, waiting] of this.joined) {
-      const [from, to] = pagesOf(stuck)
-      const joins =
-        this.size < this.scarceAt ? first <= from && last >= to : first <= to && last >= from
-      if (stuck.path !== read.path || !joins) continue
+      if (!joins(read, stuck)) continue
       waiting.push(resume)
       return true
     }
@@ -41,14 +30,10 @@ export class StuckReads {
   }
 
   /** Must be called when a read has returned. */
-  release(read: FileRead): void {
+  release(read: FileRange): void {
     const waiting = this.joined.get(read)
     if (waiting === undefined) return
     this.joined.delete(read)
     for (const resume of waiting) resume()
   }
-}
-
-function pagesOf({ length, position }: FileRead): [first: number, last: number] {
-  return [Math.floor(position / PAGE_BYTES), Math.floor((position + length - 1) / PAGE_BYTES)]
 }

@@ -1,18 +1,10 @@
-import type { Clock, Timer } from '@apogee/env'
+import { type Clock, coversPages, type FileRange, sharesPage, type Timer } from '@apogee/env'
 
 /** Ticks are counted instead of time, so that a pause of the process makes no read look hung. */
 const TICK_MS = 1000
 const HUNG_TICKS = 4
 /** Further reads keep their share of the lane, so that a disk that hangs everywhere gets a bounded number of reads. */
 const HUNG_MAX = 128
-/** The kernel reads whole pages. */
-const PAGE_BYTES = 4096
-
-export interface FileRange {
-  readonly path: string
-  readonly position: number
-  readonly length: number
-}
 
 export interface WatchedRead extends FileRange {
   ticks: number
@@ -46,18 +38,14 @@ export class HungReads {
 
   /** Whether the range has all pages of a hung read, so that reading it would hang too. */
   wouldHang(range: FileRange): boolean {
-    return this.some(
-      range,
-      (one) => firstPage(range) <= firstPage(one) && lastPage(range) >= lastPage(one),
-    )
+    for (const one of this.hung) if (coversPages(range, one)) return true
+    return false
   }
 
   /** Whether the range shares a page with a hung read. */
   mayHang(range: FileRange): boolean {
-    return this.some(
-      range,
-      (one) => firstPage(range) <= lastPage(one) && lastPage(range) >= firstPage(one),
-    )
+    for (const one of this.hung) if (sharesPage(range, one)) return true
+    return false
   }
 
   /** Runs `task` within a second. It paces the clients that ask for a hung place again. */
@@ -81,11 +69,6 @@ export class HungReads {
     this.timer = null
   }
 
-  private some({ path }: FileRange, matches: (one: FileRange) => boolean): boolean {
-    for (const one of this.hung) if (one.path === path && matches(one)) return true
-    return false
-  }
-
   private readonly tick = (): void => {
     const paused = this.paused.splice(0)
     const found: WatchedRead[] = []
@@ -102,12 +85,4 @@ export class HungReads {
     }
     for (const task of paused) task()
   }
-}
-
-function firstPage({ position }: FileRange): number {
-  return Math.floor(position / PAGE_BYTES)
-}
-
-function lastPage({ length, position }: FileRange): number {
-  return Math.floor((position + length - 1) / PAGE_BYTES)
 }
