@@ -50,21 +50,27 @@ function sendSteadily(world: AdminWorld, body: Buffer | string, senders = 1): ()
   }
 }
 
-test('doctor and the metrics name a disk that a backlog saturates, and the group that reads it', async () => {
-  const keys = credentialsFor('admin')
-  const world = new AdminWorld(1, SECURED, [NAMESRV], { keys, namesrv: SECURED })
-  await world.startNameServer()
+/** Starts broker 1 with `count` messages in one queue, and restarts it, so that they are no longer in memory. */
+async function withBacklogOnDisk(world: AdminWorld, count: number) {
   const node = world.node('10.0.0.1', { brokerName: 'broker-1', scrubBytesPerSecond: 0 })
   await node.start()
   await world.pass(500)
   await world.topic('orders', 1)
   const client = signedClient(world, '10.0.3.2', 'admin')
   const queue = { topic: 'orders', queueId: 0 }
-  for (let i = 0; i < BACKLOG; i++)
+  for (let i = 0; i < count; i++)
     await world.settle(client.invoke(BROKER_1, sendRequest(queue, BODY), 3000))
   await node.stop()
   const broker = await node.start()
   await world.pass(6000)
+  return { broker, client, node, queue }
+}
+
+test('doctor and the metrics name a disk that a backlog saturates, and the group that reads it', async () => {
+  const keys = credentialsFor('admin')
+  const world = new AdminWorld(1, SECURED, [NAMESRV], { keys, namesrv: SECURED })
+  await world.startNameServer()
+  const { broker, client, node, queue } = await withBacklogOnDisk(world, BACKLOG)
   deepEqual(await findings(world), [])
 
   node.simHost.disk.limit({ bytesPerSecond: 1_000_000, operationsPerSecond: 300 }).dropCache()
@@ -101,16 +107,7 @@ test('doctor and the metrics name a disk that a backlog saturates, and the group
 
 test('doctor and a metric name a read that hangs, until it returns', async () => {
   const world = await AdminWorld.start(1, 0)
-  const node = world.node('10.0.0.1', { brokerName: 'broker-1', scrubBytesPerSecond: 0 })
-  await node.start()
-  await world.pass(500)
-  await world.topic('orders', 1)
-  const client = signedClient(world, '10.0.3.2', 'admin')
-  const queue = { topic: 'orders', queueId: 0 }
-  await world.settle(client.invoke(BROKER_1, sendRequest(queue, BODY), 3000))
-  await node.stop()
-  const broker = await node.start()
-  await world.pass(6000)
+  const { broker, client, node, queue } = await withBacklogOnDisk(world, 1)
   node.simHost.disk.faults.failWhen(
     ({ kind, path }) => kind === 'read' && path.includes('/commitlog/'),
     { stallMs: 20_000 },
