@@ -70,7 +70,10 @@ async function* show(
   yield { ...table(COLUMNS, [], { notes, warnings }), isContinued }
 }
 
-/** Codes 106, 28, 26, 21, 33, 351, 12, and SAVED_TAILS. */
+/**
+ * Sends GET_BROKER_CLUSTER_INFO, GET_BROKER_RUNTIME_INFO, GET_BROKER_CONFIG, GET_ALL_TOPIC_CONFIG, VIEW_MESSAGE_BY_ID,
+ * GET_TOPIC_CONFIG, QUERY_MESSAGE and SAVED_TAILS.
+ */
 export const standbyUnreplicated: AdminCommand = command<
   UnreplicatedOptions & { withBody?: boolean }
 >({
