@@ -42,9 +42,8 @@ export class BatchProperties {
     for (let at = frame.bodyStart; at < frame.end && shared.size > 0; at += entry.totalSize) {
       inspectBatchEntry(frame.buffer, at, frame.end, entry)
       scanner.scan(frame.buffer, entry.propertiesStart, entry.propertiesEnd)
-      // Apache's proxy repeats the first message's properties, and Java's autoBatch lists the keys of all messages.
-      if (at === frame.bodyStart && scanner.textOf(PropertySlot.UNIQ_KEY) === batchId)
-        shared.clear()
+      if (at === frame.bodyStart && this.repeatsFirst(frame, scanner, batchId)) shared.clear()
+      // Java's autoBatch lists the keys of all messages.
       if (scanner.spans.has(PropertySlot.KEYS)) shared.delete(MessageConst.KEYS)
       isTagMissing ||= !scanner.spans.has(PropertySlot.TAGS)
       longest = Math.max(longest, entry.propertiesEnd - entry.propertiesStart)
@@ -52,6 +51,15 @@ export class BatchProperties {
     if (!isTagMissing) shared.delete(MessageConst.TAGS)
     for (const [name, value] of shared) this.size += Buffer.byteLength(name + value) + 2
     return longest + this.size + scanner.addedSizeMax <= PROPERTIES_MAX_SIZE
+  }
+
+  /** Apache's proxy and the Erlang client put the first message's properties in the header. */
+  private repeatsFirst({ buffer }: Frame, scanner: StoredProperties, batchId?: string): boolean {
+    if (batchId !== undefined) return scanner.textOf(PropertySlot.UNIQ_KEY) === batchId
+    const { propertiesEnd, propertiesStart } = this.entry
+    const first = parseProperties(buffer.toString('utf8', propertiesStart, propertiesEnd))
+    for (const [name, value] of this.shared) if (first.get(name) !== value) return false
+    return true
   }
 
   /** Completes the properties of one message. */

@@ -1,5 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { deflateSync } from 'node:zlib'
 import { encodeBatch, RequestCode, ResponseCode, TRAILER_SIZE } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import { BrokerWorld } from '../testing/broker-world.ts'
@@ -97,7 +98,14 @@ const REFUSED: [name: string, header: Partial<SendHeader>, body: Buffer, remark:
   ['a retry topic', { topic: '%RETRY%g' }, two, /batch request does not support retry group/],
   ['no message', {}, Buffer.alloc(0), /the message is illegal/],
   ['half a message', {}, two.subarray(0, two.length - 1), /BATCH_SHORT: message 1/],
-  ['a size of zero', {}, Buffer.alloc(40), /BATCH_BAD_SIZE: message 0/],
+  ['a negative size', {}, Buffer.alloc(40, 255), /BATCH_BAD_SIZE: message 0/],
+  ['corrupt compression', { sysFlag: 1 }, deflateSync(two).subarray(0, 12), /COMPRESSED_CORRUPT/],
+  [
+    'too many bytes after decompression',
+    { sysFlag: 1 },
+    deflateSync(batchOf(['a', 'b'].map((text) => ({ text: text.repeat(150_000) })))),
+    /body length limit/,
+  ],
   ['noise', {}, Buffer.from('a batch is not text, it is entries'), /BATCH_/],
   ['a body over the limit', {}, batchOf([{ text: 'x'.repeat(200_001) }]), /body length limit/],
   [
@@ -155,4 +163,24 @@ test('the averages of a topic are per message, also for a batch', async () => {
     [putNums, putSize].map((one) => one.window('hour', stats.tick).avgpt),
     [1, putSize.total / 2],
   )
+})
+
+test('a batch that is compressed as a whole is stored as plain messages', async () => {
+  equal((await sendBatch({ topic: 'b8', sysFlag: 1 }, deflateSync(two))).code, ResponseCode.SUCCESS)
+  await sendBatch({ topic: 'b8' }, batchOf([{ text: 'c' }]))
+  const stored = messagesOf(await pullWith(world, client, { topic: 'b8' }))
+  deepEqual(
+    stored.map(({ body, sysFlag }) => `${Buffer.from(body).toString()} ${sysFlag}`),
+    ['a 0', 'b 0', 'c 0'],
+  )
+})
+
+test('a batch of compressed messages keeps them compressed', async () => {
+  const body = deflateSync('a')
+  await sendBatch(
+    { topic: 'b9', sysFlag: 1 },
+    encodeBatch([{ flag: 0, body, properties: new Map() }]),
+  )
+  const [stored] = messagesOf(await pullWith(world, client, { topic: 'b9' }))
+  deepEqual([stored!.sysFlag, Buffer.from(stored!.body)], [1, body])
 })

@@ -24,11 +24,13 @@ import {
 } from '@apogee/store'
 import type { RecentProducers } from '../clients/recent-producers.ts'
 import { AT_MASTER } from '../config/at-master.ts'
+import { withoutCompression } from '../delivery/body-check.ts'
 import { appendCopy } from '../redelivery/append-copy.ts'
 import { TO_SEND } from '../rights/request-needs.ts'
 import { EventTime } from '../stats/event-time.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
+import { inflateBatch, isCompressedWhole } from './compressed-batch.ts'
 import { type CurrentSend, Deduplicator } from './dedup/deduplicator.ts'
 import type { DuplicateChecksDeps, HeldSend } from './dedup/duplicate-checks.ts'
 import { MessageRules, type MessageRulesDeps } from './message-rules.ts'
@@ -86,6 +88,8 @@ class Sender implements CurrentSend {
   private messages = 0
   /** The log space that the drafted batch needs at most; 0 for a single message. */
   private batchBytes = 0
+  /** The decompressed form of the drafted batch, if its producer has compressed it as a whole. */
+  private inflated: Frame | null = null
 
   constructor(deps: SendDeps) {
     const { brokerName, regionId, traceOn } = deps.config.values
@@ -109,7 +113,7 @@ class Sender implements CurrentSend {
     if (isValid && this.batchBytes === 0) this.noteProducer(connection, caller)
     const admission = isValid ? this.store(frame, connection, null) : 'refuse'
     if (admission === 'hold') this.hold(frame.copy(), connection)
-    this.request.fields.buffer = EMPTY
+    this.release()
     if (admission === 'refuse') return this.refuse(frame, connection)
     if (this.deps.store.isNearlyBusy()) connection.waitForAnswers()
     // Other sends are counted when they are acknowledged.
@@ -125,9 +129,14 @@ class Sender implements CurrentSend {
           ? this.validate(frame, connection, from)
           : this.request.refuse(ResponseCode.SERVICE_NOT_AVAILABLE, refusal)
       const admission = isValid ? this.store(frame, connection, held) : 'refuse'
-      this.request.fields.buffer = EMPTY
+      this.release()
       if (admission === 'refuse') this.refuse(frame, connection)
     })
+  }
+
+  private release(): void {
+    this.request.fields.buffer = EMPTY
+    this.inflated = null
   }
 
   /** Decodes, checks and drafts a send. Returns false if it must be refused. */
@@ -138,7 +147,22 @@ class Sender implements CurrentSend {
       return request.refuse(ResponseCode.SYSTEM_ERROR, `${problem.code}: ${problem.detail}`)
     if (!request.check(frame.version, connection.remoteAddress) || !this.fits(frame)) return false
     const isBatch = request.fields.batch || frame.code === RequestCode.SEND_BATCH_MESSAGE
-    return isBatch ? this.draftBatch(frame, from) : this.draftSingle(frame, from)
+    if (!isBatch) return this.draftSingle(frame, from)
+    if (isCompressedWhole(frame, request.sysFlag) && !this.inflate(frame)) return false
+    return this.draftBatch(this.inflated ?? frame, from)
+  }
+
+  private inflate(frame: Frame): boolean {
+    const { request } = this
+    const plain = inflateBatch(frame, request.sysFlag, this.deps.config.values.maxMessageSize)
+    if (plain instanceof Malformed) {
+      if (plain.code === 'DECOMPRESSED_TOO_LARGE') return this.rules.refuseAppend(APPEND_TOO_LARGE)
+      const remark = `${plain.code}: the batch is marked as compressed: ${plain.detail}`
+      return request.refuse(ResponseCode.MESSAGE_ILLEGAL, remark)
+    }
+    this.inflated = plain
+    request.sysFlag = withoutCompression(request.sysFlag)
+    return true
   }
 
   /** Appends the drafted send if it is admitted. */
@@ -147,7 +171,7 @@ class Sender implements CurrentSend {
     if (admission !== 'proceed') return admission
     const status =
       this.batchBytes > 0
-        ? this.appendBatch(frame, connection, held)
+        ? this.appendBatch(this.inflated ?? frame, connection, held)
         : this.appendSingle(frame, connection, held)
     if (status === APPEND_OK) return 'proceed'
     this.rules.refuseAppend(status)

@@ -78,13 +78,13 @@ export class Frame {
 
   /** Returns a request's code, fields and body in a frame that stays valid after the handler's call. */
   copy(): Frame {
-    const { bodyStart, code, end, fieldCount, flag, opaque, start, version } = this
+    const { bodyStart, code, end, fieldCount, flag, language, opaque, start, version } = this
     const copy = new Frame()
     const bytes = Buffer.from(this.buffer.subarray(start, end))
     copy.open(bytes, 0, bytes.length, bodyStart - start, this.serializeType)
     for (let i = 0; i < fieldCount * 4; i++) copy.fieldSpans[i] = this.fieldSpans[i]! - start
     copy.fieldEscaped.set(this.fieldEscaped)
-    return Object.assign(copy, { code, fieldCount, flag, opaque, version })
+    return Object.assign(copy, { code, fieldCount, flag, language, opaque, version })
   }
 
   /** Prepares the frame for the next header. Called by the header readers. */

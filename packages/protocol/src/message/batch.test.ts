@@ -78,18 +78,23 @@ test('empty, cut and inconsistent batches are refused', () => {
     if (length === batch.length / 2) continue
     equal(codeOf(decodeBatch(batch.subarray(0, length))), 'BATCH_SHORT', `${length}`)
   }
-  for (const [at, value] of [
-    [3, 24],
-    [3, 21],
-    [19, 4],
-    [16, 255],
-    [24, 1],
-    [23, 255],
-  ]) {
+  for (const at of [16, 23]) {
     const changed = Buffer.from(batch)
-    changed[at!] = value!
+    changed[at] = 255
     equal(codeOf(decodeBatch(changed)), 'BATCH_BAD_SIZE', `byte ${at}`)
   }
+})
+
+test('the total size, magic number and checksum of an entry are ignored', () => {
+  const head = fc.uint8Array({ minLength: 12, maxLength: 12 })
+  fc.assert(
+    fc.property(messages, head, (batch, bytes) => {
+      const entries = batch.map((message) => encodeBatch([message]).fill(bytes, 0, 12))
+      const decoded = decodeBatch(Buffer.concat(entries))
+      ok(!isMalformed(decoded))
+      deepEqual(plain(decoded), plain(batch))
+    }),
+  )
 })
 
 test('limits of number and size hold', () => {

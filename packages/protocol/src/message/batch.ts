@@ -4,6 +4,7 @@ import { PROPERTIES_MAX_SIZE } from './record.ts'
 
 // Body of SEND_BATCH_MESSAGE (320; Java MessageDecoder.encodeMessages). The entries follow each other:
 //   totalSize i32 | magic i32 (0) | bodyCrc i32 (0) | flag i32 | bodySize i32 | body | propertiesSize i16 | properties
+// Like Apache's broker, a reader ignores the first three fields. The Erlang client's totalSize omits its own four bytes.
 
 /** Size of an entry with an empty body and no properties. */
 export const BATCH_ENTRY_MIN_SIZE = 22
@@ -24,7 +25,7 @@ const DEFAULT_MAX_BODY_SIZE = 4 * 1024 * 1024
 export const BATCH_OK = 0
 /** An entry goes on beyond the end of the batch. */
 const BATCH_SHORT = 1
-/** The sizes in an entry are negative or do not add up. */
+/** A size in an entry is negative. */
 const BATCH_BAD_SIZE = 2
 
 /** The fields of one entry. One object is reused. Positions refer to the inspected buffer. */
@@ -45,19 +46,18 @@ export function inspectBatchEntry(
   into: BatchEntryView,
 ): number {
   if (limit - at < BATCH_ENTRY_MIN_SIZE) return BATCH_SHORT
-  const totalSize = readInt32(buffer, at)
-  into.totalSize = totalSize
-  if (totalSize < BATCH_ENTRY_MIN_SIZE) return BATCH_BAD_SIZE
-  if (totalSize > limit - at) return BATCH_SHORT
   into.flag = readInt32(buffer, at + 12)
   const bodySize = readInt32(buffer, at + 16)
-  if (bodySize < 0 || bodySize > totalSize - BATCH_ENTRY_MIN_SIZE) return BATCH_BAD_SIZE
+  if (bodySize < 0) return BATCH_BAD_SIZE
+  if (bodySize > limit - at - BATCH_ENTRY_MIN_SIZE) return BATCH_SHORT
   into.bodyStart = at + 20
   into.bodyEnd = at + 20 + bodySize
   const propertiesSize = readInt16(buffer, into.bodyEnd)
   into.propertiesStart = into.bodyEnd + 2
   into.propertiesEnd = into.propertiesStart + propertiesSize
-  return propertiesSize < 0 || into.propertiesEnd !== at + totalSize ? BATCH_BAD_SIZE : BATCH_OK
+  into.totalSize = into.propertiesEnd - at
+  if (propertiesSize < 0) return BATCH_BAD_SIZE
+  return into.propertiesEnd > limit ? BATCH_SHORT : BATCH_OK
 }
 
 /**
