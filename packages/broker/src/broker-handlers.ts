@@ -153,11 +153,12 @@ function popPath(services: BrokerServices, { env: { clock }, log }: HandlerDeps)
 }
 
 function sendBackPath(services: BrokerServices, { env }: HandlerDeps): Handler[] {
-  const { config, deleted, fences, groups, offsets, retryOwners } = services
+  const { config, consumers, deleted, fences, groups, offsets, retryOwners } = services
   const { role, schedule, stats, store, topics } = services
   return sendBackHandlers({
     clock: env.clock,
     config,
+    consumers,
     delayLevels: schedule.levels,
     deleted,
     fences,

@@ -1,8 +1,9 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ManualClock } from '@apogee/env/testing'
 import { ConsumerSendMsgBackRequestHeader, encodeHeader, RequestCode } from '@apogee/protocol'
 import { GroupScene, SHAPES } from '../admin/fence/testing/group-scene.ts'
+import { heartbeatRequest } from '../testing/requests.ts'
 import type { Shape } from '../testing/retention-scene.ts'
 import { RecentSendBacks } from './recent-send-backs.ts'
 
@@ -21,16 +22,16 @@ async function start(shape: Shape = 'single') {
 }
 
 for (const shape of SHAPES) {
-  test(`${shape}: a consumer that never commits adds one retry with each restart`, async () => {
+  test(`${shape}: the retries of a consumer that never commits do not double with each restart`, async () => {
     const { a, scene } = await start(shape)
     const counts: number[] = []
-    for (let delivered = [a]; counts.length < 5; ) {
+    for (let delivered = [a]; counts.length < 6; ) {
       counts.push(delivered.length)
       for (const message of delivered) await scene.sendBack(message, 1)
       await scene.cluster.pass(DUE_MS)
       delivered = [a, ...(await scene.pulled({ topic: RETRY }))]
     }
-    deepEqual(counts, [1, 2, 3, 4, 5])
+    deepEqual(counts, [1, 2, 4, 7, 11, 16])
   })
 }
 
@@ -52,27 +53,44 @@ test('concurrent send-backs store one retry for each message and group', async (
   for (const response of await Promise.all(requests)) equal(response.code, 0)
 })
 
-test('a message gets a new retry only after the group has consumed its last one', async () => {
-  const { a, retries, scene, services } = await start()
-  await scene.sendBack(a, 1)
-  equal(await retries(), 'a')
-  await scene.sendBack((await scene.pulled({ topic: RETRY }))[0]!, 1)
-  for (const [committed, expected] of [
-    [1, 'aa'],
-    [2, 'aaa'],
-  ] as const) {
-    services.offsets.commitOffset('g', RETRY, 0, committed)
+test('a message gets a new retry as soon as its last one is due, whatever the group has committed', async () => {
+  const { a, retries, scene } = await start()
+  for (const expected of ['a', 'aa', 'aaa']) {
     await scene.sendBack(a, 1)
     equal(await retries(), expected)
   }
 })
 
-test('a message that fails again after an offset reset gets a new retry', async () => {
+test('every send-back of a pull consumer is stored', async () => {
+  const { a, retries, scene, services } = await start()
+  const heartbeat = heartbeatRequest({ consumeType: 'CONSUME_ACTIVELY' })
+  await scene.cluster.ask(scene.master.address, heartbeat)
+  for (const level of [1, 1, 1, -1, -1]) await scene.sendBack(a, level)
+  deepEqual([await retries(), services.store.maxOffset('%DLQ%g', 0)], ['aaa', 2])
+})
+
+test('a send-back with another delay level gets its own retry', async () => {
   const { a, retries, scene } = await start()
   await scene.sendBack(a, 3)
+  await scene.sendBack(a, 1)
+  equal(await retries(), 'a')
+})
+
+test('a record is dead-lettered again if a group reads the dead letters', async () => {
+  const { a, scene, services } = await start()
+  await scene.sendBack(a, -1)
+  await scene.pull({ consumerGroup: 'h', topic: '%DLQ%g' })
+  await scene.sendBack(a, -1)
+  equal(services.store.maxOffset('%DLQ%g', 0), 2)
+})
+
+test('a message that fails again after an offset reset gets a new retry', async () => {
+  const { a, retries, scene } = await start()
+  await scene.sendBack(a, 2)
   await scene.reset({ timestamp: 0 })
   await scene.pull()
-  await scene.sendBack(a, 1)
+  await scene.sendBack(a, 2)
+  await scene.cluster.pass(12_000)
   equal(await retries(), 'a')
 })
 
@@ -85,27 +103,14 @@ test('a record is dead-lettered once, even if it has a retry', async () => {
 test('a full table forgets its oldest message', async () => {
   const { a, b, scene, services } = await start()
   await scene.sendBack(a, 3)
-  const recent = new RecentSendBacks({ ...services, clock: new ManualClock() }, 1)
+  const clock = new ManualClock()
+  const recent = new RecentSendBacks({ ...services, clock }, 1)
   const to = { topic: services.topics.select(RETRY)!, queueId: 0, isDead: false }
-  const requests = [a, b].map((message) => ({ group: 'g', message, to }))
-  for (const one of requests) recent.stored(one, { physicalOffset: 1000, dueMs: 0 })
-  deepEqual(await Promise.all(requests.map((one) => recent.isRepeated(one))), [false, true])
-})
-
-test('a repeated send-back does not wait for a flood of time queries', async () => {
-  const { a, b, retries, scene } = await start()
-  await scene.sendBack(b, 1)
-  equal(await retries(), 'b')
-  // The restart empties the log's tail in memory.
-  await scene.master.stop()
-  await scene.master.start()
-  const { services, simHost } = scene.master
-  services.offsets.commitOffset('g', RETRY, 0, 1)
-  await scene.sendBack(a, 1)
-  simHost.disk.limit({ bytesPerSecond: 12_500_000, operationsPerSecond: 300 }).dropCache()
-  let answered = 0
-  for (let i = 0; i < 2000; i++) void services.store.storeTime(RETRY, 0, 0).then(() => answered++)
-  await scene.sendBack(a, 1)
-  ok(answered < 1000, `the send-back waited for ${answered} queries`)
-  equal(await retries(), 'ab')
+  const requests = [a, b].map((message) => ({ group: 'g', delayLevel: 0, message, to }))
+  for (const one of requests)
+    recent.stored(one, { physicalOffset: 1000, dueMs: clock.wallMs() + 1 })
+  deepEqual(
+    requests.map((one) => recent.isRepeated(one)),
+    [false, true],
+  )
 })

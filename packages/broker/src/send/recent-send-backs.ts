@@ -1,14 +1,21 @@
 import { type Clock, IdleCache } from '@apogee/env'
-import { MessageConst, type MessageExt, offsetMsgIdOf, RESOLUTION_QUEUE_ID } from '@apogee/protocol'
-import { type MessageStore, ReadFor } from '@apogee/store'
+import {
+  MessageConst,
+  type MessageExt,
+  offsetMsgIdOf,
+  RESOLUTION_QUEUE_ID,
+  TOOLS_GROUP,
+} from '@apogee/protocol'
+import type { MessageStore } from '@apogee/store'
+import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { CopyPlace } from '../redelivery/failed-copy.ts'
 import { holdsCopies } from '../rights/source-topics.ts'
 import type { Fences } from '../subscription/fences.ts'
 
 const MESSAGES_MAX = 50_000
-/** Enough for a message and its 16 default retries, twice. */
-const RECORDS_PER_MESSAGE_MAX = 34
+/** Enough for the retries of a message whose consumer restarts 16 times without a commit. */
+const RECORDS_PER_MESSAGE_MAX = 137
 /** Longer than the five minutes that Kubernetes waits in a crash loop. */
 const IDLE_MS = 330_000
 /** Producers can set ORIGIN_MESSAGE_ID to any text. */
@@ -16,6 +23,7 @@ const ID_LENGTH_MAX = 64
 
 interface RecentSendBacksDeps {
   readonly clock: Clock
+  readonly consumers: ConsumerManager
   readonly fences: Fences
   readonly offsets: ConsumerOffsetManager
   readonly store: MessageStore
@@ -24,18 +32,21 @@ interface RecentSendBacksDeps {
 interface SendBackOf {
   readonly group: string
   readonly message: MessageExt
+  /** As requested: 0 leaves the delay to the broker. */
+  readonly delayLevel: number
   readonly to: CopyPlace & { readonly isDead: boolean }
 }
 
 interface StoredCopy {
   readonly physicalOffset: number
-  /** The earliest store time that the copy can have in its queue. */
+  /** The wall time before which the copy is not delivered. */
   readonly dueMs: number
 }
 
 /** The newest retry or dead letter of a message. */
 interface Entry extends StoredCopy {
-  readonly queueId: number
+  /** `dueMs` on the monotonic clock, because the wall clock can be set back after the delivery. */
+  readonly dueMonotonicMs: number
   /** The log offsets of the message and its retries that have been sent back. */
   readonly records: readonly number[]
   /** The number of resolutions of the group's dead letters before this one. */
@@ -44,8 +55,9 @@ interface Entry extends StoredCopy {
 
 /**
  * Detects a repeated send-back. A consumer that restarts before it commits sends the same record back again, and a copy
- * for each request would double the retries with each restart. A request counts as repeated only while the group still has
- * a copy ahead of it. The table is in memory, so a missing entry costs a duplicate and never a message.
+ * for each request would double the retries with each restart. A request counts as repeated only while nobody can have
+ * read the last copy. Committed offsets do not show that, because a consumer may keep its own.
+ * The table is in memory, so a missing entry costs a duplicate and never a message.
  */
 export class RecentSendBacks {
   private readonly deps: RecentSendBacksDeps
@@ -69,14 +81,17 @@ export class RecentSendBacks {
     }
   }
 
-  async isRepeated(request: SendBackOf): Promise<boolean> {
+  isRepeated(request: SendBackOf): boolean {
+    const { clock, consumers, fences } = this.deps
     const { group, message, to } = request
+    // The application of a pull consumer requests each retry itself.
+    if (consumers.get(group)?.mode.consumeType === 'CONSUME_ACTIVELY') return false
     const entry = this.entries.get(keyOf(request))
     if (entry === undefined || !entry.records.includes(message.physicalOffset)) return false
-    const isOpen = to.isDead
-      ? entry.resolutions === this.resolutionsOf(request)
-      : await this.isUnconsumed(entry, request)
-    return isOpen && !this.deps.fences.concerns(group, entry.physicalOffset)
+    const isUnread = to.isDead
+      ? entry.resolutions === this.resolutionsOf(request) && !this.hasReaders(to.topic.topicName)
+      : clock.wallMs() < entry.dueMs && clock.monotonicMs() < entry.dueMonotonicMs
+    return isUnread && !fences.concerns(group, entry.physicalOffset)
   }
 
   stored(request: SendBackOf, { dueMs, physicalOffset }: StoredCopy): void {
@@ -84,37 +99,26 @@ export class RecentSendBacks {
     const earlier = this.entries.get(key)?.records ?? []
     const records = [...earlier, request.message.physicalOffset].slice(-RECORDS_PER_MESSAGE_MAX)
     const resolutions = this.resolutionsOf(request)
-    this.entries.set(key, {
-      dueMs,
-      physicalOffset,
-      queueId: request.to.queueId,
-      records,
-      resolutions,
-    })
+    const { clock } = this.deps
+    const dueMonotonicMs = clock.monotonicMs() + dueMs - clock.wallMs()
+    this.entries.set(key, { dueMs, dueMonotonicMs, physicalOffset, records, resolutions })
   }
 
   private resolutionsOf({ to }: SendBackOf): number {
     return to.isDead ? this.deps.store.maxOffset(to.topic.topicName, RESOLUTION_QUEUE_ID) : 0
   }
 
-  /** A retry gets its queue offset only when it is due, so it is compared with the last consumed one by time. */
-  private async isUnconsumed(
-    { dueMs, queueId }: Entry,
-    { group, to }: SendBackOf,
-  ): Promise<boolean> {
-    const { offsets, store } = this.deps
-    const { readQueueNums, topicName } = to.topic
-    if (queueId >= readQueueNums) return false
-    const committed = offsets.queryOffset(group, topicName, queueId)
-    if (committed <= store.minOffset(topicName, queueId)) return true
-    const consumedMs = await store.storeTime(topicName, queueId, committed - 1, ReadFor.write)
-    return consumedMs >= 0 && consumedMs < dueMs
+  private hasReaders(topic: string): boolean {
+    const { offsets } = this.deps
+    const groups = [...offsets.groupsOf(topic), ...(offsets.allPulled.get(topic)?.keys() ?? [])]
+    return groups.some((group) => group !== TOOLS_GROUP)
   }
 }
 
 /** A message and its retries share a key. `join` makes a flat string, which does not retain the message's properties. */
-function keyOf({ message, to }: SendBackOf): string {
+function keyOf({ delayLevel, message, to }: SendBackOf): string {
   const origin =
     holdsCopies(message.topic) && message.properties.get(MessageConst.ORIGIN_MESSAGE_ID)
-  return [to.topic.topicName, (origin || offsetMsgIdOf(message)).slice(0, ID_LENGTH_MAX)].join(' ')
+  const id = (origin || offsetMsgIdOf(message)).slice(0, ID_LENGTH_MAX)
+  return [to.topic.topicName, to.isDead ? -1 : delayLevel, id].join(' ')
 }

@@ -27,6 +27,7 @@ import {
   success,
 } from '@apogee/remoting'
 import { APPEND_OK, type MessageStore, ReadFor } from '@apogee/store'
+import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import { afterLease } from '../config/after-lease.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -48,6 +49,7 @@ import { RecentSendBacks } from './recent-send-backs.ts'
 
 export interface SendBackDeps extends LateSendBackDeps {
   config: BrokerConfig
+  consumers: ConsumerManager
   topics: TopicConfigManager
   retryOwners: RetryOwners
   groups: SubscriptionGroupManager
@@ -130,9 +132,9 @@ class SendBack {
     const to = this.destination(header, version, group, message)
     if ('code' in to) return to
     if (isResend(header, message)) return this.append(message, to, request)
-    const one = { group: header.group, message, to }
+    const one = { group: header.group, delayLevel: header.delayLevel, message, to }
     return this.recent.inTurn(one, async () => {
-      const isNeedless = (await this.recent.isRepeated(one)) || this.isVoid(header, message)
+      const isNeedless = this.recent.isRepeated(one) || this.isVoid(header, message)
       if (isNeedless) return afterLease(role, success())
       return role.writeRefusal() ?? this.append(message, to, request)
     })
@@ -224,7 +226,8 @@ class SendBack {
     }
     this.count(originTopic, group, to, size)
     if (!isStored) return refuse(ResponseCode.SYSTEM_ERROR, 'the message was not stored in time')
-    this.recent.stored({ group, message, to }, { physicalOffset, dueMs: storeTimestamp + delayMs })
+    const sentBack = { group, delayLevel: header.delayLevel, message, to }
+    this.recent.stored(sentBack, { physicalOffset, dueMs: storeTimestamp + delayMs })
     return success()
   }
 
