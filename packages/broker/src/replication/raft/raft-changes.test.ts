@@ -98,3 +98,36 @@ test('a change that the log could not take is not acknowledged, and follows as s
   equal((await cluster.createTopic(first, 'orders')).code, ResponseCode.SUCCESS)
   await group.stop()
 })
+
+test('a group that is created during a leadership transfer is created by the next leader', async () => {
+  const group = await new RaftBrokers(SEED + 4).start()
+  const { cluster, nodes } = group
+  const first = await group.leader()
+  const { node } = first.services.ha.raft!
+  await group.untilSame()
+  node.transferLeadership()
+  ok(node.isTransferring)
+  const followers = nodes.filter((one) => one !== first)
+  for (const { host } of followers) cluster.world.host(host).pause()
+  const body = Buffer.from(JSON.stringify({ groupName: 'billing' }))
+  const request = { code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, body }
+  const response = cluster.client.invoke(first.address, request, 5000)
+  await cluster.pass(50)
+  for (const { host } of followers) cluster.world.host(host).resume()
+  const { code, remark } = await cluster.settle(response)
+  equal(code, ResponseCode.SUCCESS, remark ?? '')
+  ok((await group.leader(followers)).services.groups.select('billing'))
+  await group.stop()
+})
+
+test('a change succeeds while the leader has yet to write an earlier one that its log refused', async () => {
+  const group = await new RaftBrokers(SEED + 5).start()
+  const first = await group.leader()
+  const { node } = first.services.ha.raft!
+  const append = node.append.bind(node)
+  node.append = () => false
+  first.services.groups.find('billing')
+  node.append = append
+  equal((await group.cluster.createTopic(first, 'orders')).code, ResponseCode.SUCCESS)
+  await group.stop()
+})

@@ -31,6 +31,9 @@ import { ReadOnlyMember, type ReadOnlyMemberDeps } from './read-only-member.ts'
 const TRANSFER_MS = 1000
 const TRANSFER_POLL_MS = 5
 const COMMIT_POLL_MS = 1
+/** How long a save waits for the snapshot that ends a leader's doubt about its tables. One begins within a second. */
+const DOUBT_MS = 2000
+const DOUBT_POLL_MS = 10
 const COMMIT_BOUNDS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]
 
 export interface RaftMemberDeps {
@@ -176,9 +179,13 @@ export class RaftMember {
    * it is a follower. Calls back with false when it has lost its role before that, or could not write a change of the
    * tables: whether the group keeps those changes is unknown.
    */
-  whenCommitted(done: (isCommitted: boolean) => void): void {
+  whenCommitted(done: (isCommitted: boolean) => void, waitMs: number = DOUBT_MS): void {
     const { deps, node, tables } = this
-    if (tables.isDoubtful && !this.isStopped) return done(false)
+    if (tables.isDoubtful && !this.isStopped) {
+      if (!node.isLeading || waitMs <= 0) return done(false)
+      deps.env.clock.after(DOUBT_POLL_MS, () => this.whenCommitted(done, waitMs - DOUBT_POLL_MS))
+      return
+    }
     const target = node.isLeading ? deps.store.replication.appended : 0
     const pollCommit = (): void => {
       // A broker that stops saves its tables as they are. The next master's tables say which changes hold.

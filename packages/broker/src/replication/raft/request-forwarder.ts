@@ -16,6 +16,7 @@ import {
   remotingClientDefaults,
   success,
 } from '@apogee/remoting'
+import { AT_MASTER } from '../../config/at-master.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import {
   address,
@@ -134,7 +135,8 @@ export class RequestForwarder {
       this.enqueue(new PendingRequest(frame, connection, this.nextPlace()))
     }
     for (const one of deps.handlers) {
-      if (one.forwarded) this.passing.set(one.code, { ...factsOf(one), handleFrame })
+      if (one.forwarded || one.masterOnly === AT_MASTER.tables)
+        this.passing.set(one.code, { ...factsOf(one), handleFrame })
     }
     this.handler = {
       code: ApogeeRequestCode.FORWARD_REQUEST,
@@ -152,8 +154,12 @@ export class RequestForwarder {
     return this.sent.size === 0
   }
 
-  /** Returns the handler that passes a request on, if this class does that; else `one`. */
+  /**
+   * Returns the handler that passes a request on, if this class does that; else `one`. Changes of topics and groups are
+   * passed on only during a leadership transfer, when this broker is still the master but cannot append them.
+   */
   insteadOf(one: Handler): Handler {
+    if (!one.forwarded && !this.deps.member.node.isTransferring) return one
     return this.passing.get(one.code) ?? one
   }
 

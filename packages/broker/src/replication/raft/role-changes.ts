@@ -56,6 +56,8 @@ export class RoleChanges {
   /** Whether this broker serves the requests that only a master serves; otherwise it passes them on. */
   isServing = false
   onServingChanged: () => void = () => {}
+  /** Whether the installed handlers are those for a leadership transfer. */
+  private isTransferring = false
   private isRegistered = false
   private isStopped = false
 
@@ -77,7 +79,8 @@ export class RoleChanges {
     const isFollower = isSettled && node.tables.isComplete
     const role = node.isLeading ? 'leader' : isFollower ? 'follower' : 'joining'
     if (role !== this.role) this.become(role)
-    else if (this.isServing !== this.mayServe) this.serve()
+    else if (this.isServing !== this.mayServe || this.isTransferring !== node.isTransferring)
+      this.serve()
     else if (!this.isServing) this.deps.forwarder.dispatchWaiting()
     if (this.isRegistered !== this.mayRegister) this.register()
   }
@@ -168,6 +171,7 @@ export class RoleChanges {
   private serve(): void {
     const { forwarder, handlers, registries, services } = this.deps
     this.isServing = this.mayServe
+    this.isTransferring = this.deps.member.node.isTransferring
     assert(!this.isServing || this.role === 'leader', 'only the leader serves writes', this.role)
     const served =
       this.role === 'joining'
