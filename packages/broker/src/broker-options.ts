@@ -1,6 +1,7 @@
 import { ApogeeError } from '@apogee/base'
 import { addressBytes, type DelayLevels } from '@apogee/protocol'
 import {
+  idleLimits,
   type Lane,
   type RemotingClientOptions,
   type RemotingServerOptions,
@@ -158,7 +159,7 @@ export function serverOptions(
 export function runtimeServerOptions(values: BrokerConfigValues): Partial<RemotingServerOptions> {
   return {
     ...serverLimits(values),
-    idleMs: values.serverChannelMaxIdleTimeSeconds * 1000,
+    ...idleLimits(values.serverChannelMaxIdleTimeSeconds * 1000),
     laneAgeLimitMs: laneLimits(values),
   }
 }

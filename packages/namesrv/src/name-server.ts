@@ -16,11 +16,13 @@ import {
 } from '@apogee/protocol'
 import {
   type HandlerRegistry,
+  idleLimits,
   isLoopbackHost,
   PeerMemory,
   RemotingClient,
   RemotingServer,
   type RemotingServerOptions,
+  remotingServerDefaults,
   serverLimits,
   UnsupportedCodes,
 } from '@apogee/remoting'
@@ -335,6 +337,10 @@ export class NameServer {
 }
 
 /** The options of the listener that follow changes of the configuration at runtime. */
-function runtimeServerOptions(values: NamesrvConfig): Partial<RemotingServerOptions> {
-  return { ...serverLimits(values), idleMs: values.serverChannelMaxIdleTimeSeconds * 1_000 }
+export function runtimeServerOptions(values: NamesrvConfig): Partial<RemotingServerOptions> {
+  const { requestWaitMaxMs: waitMs, serverChannelMaxIdleTimeSeconds: idleSeconds } = values
+  const lanes = remotingServerDefaults.laneAgeLimitMs
+  const heartbeat = Math.max(lanes.heartbeat, waitMs)
+  const laneAgeLimitMs = { ...lanes, heartbeat, route: waitMs, admin: waitMs }
+  return { ...serverLimits(values), ...idleLimits(idleSeconds * 1_000), laneAgeLimitMs }
 }

@@ -3,7 +3,7 @@ import type { RemotingServerOptions } from './options.ts'
 type CountLimits = Pick<RemotingServerOptions, 'connectionsMax' | 'connectionsPerAddressMax'>
 
 /** The reason why a connection is refused, for the log, with the key that would let it in. */
-interface ConnectionRefusal {
+export interface ConnectionRefusal {
   reason: string
   key: string
   limit: number
@@ -20,7 +20,7 @@ export class ConnectionCounts {
     if (this.total >= connectionsMax) {
       return { reason: 'connections_max', key: 'connectionsMax', limit: connectionsMax }
     }
-    const count = this.perAddress.get(address) ?? 0
+    const count = this.of(address)
     if (count >= connectionsPerAddressMax) {
       const key = 'connectionsPerAddressMax'
       return { reason: 'connections_per_address', key, limit: connectionsPerAddressMax }
@@ -28,6 +28,10 @@ export class ConnectionCounts {
     this.perAddress.set(address, count + 1)
     this.total++
     return null
+  }
+
+  of(address: string): number {
+    return this.perAddress.get(address) ?? 0
   }
 
   delete(address: string): void {

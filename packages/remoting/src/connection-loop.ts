@@ -50,7 +50,7 @@ interface ConnectionLoopOptions {
   /** LanguageCode of the frames we write. */
   language: number
   version?: number | undefined
-  /** A new connection must have sent a whole frame within this time; Infinity for outgoing connections. */
+  /** A new connection must have sent a whole frame within this time. Only refused connections have a finite one. */
   firstFrameMs: number
   connectTimeoutMs: number
 }

@@ -52,10 +52,16 @@ test('a stopping server closes many connections over several turns', async () =>
 })
 
 test('a first request that waits for its turn does not count as missing', () => {
-  const { clock, net, server } = serve([hotHandler(PULL, 'heartbeat', 0)], { firstFrameMs: 1000 })
+  const { clock, net, server } = serve([hotHandler(PULL, 'heartbeat', 0)], {
+    firstFrameMs: 10,
+    connectionsMax: CONSUMERS,
+  })
   const sockets = Array.from({ length: CONSUMERS }, () => net.open())
   clock.soon = (task) => void clock.after(100, task)
   for (const socket of sockets.slice(1)) socket.deliver(frameOf({ code: PULL, opaque: 1 }))
+  clock.advance(20)
+  net.open()
+  net.open()
   clock.advance(20_000)
   equal(server.closings.get('no_first_frame'), 1)
   equal(sockets.filter((socket) => framesIn(socket.output()).length === 1).length, CONSUMERS - 1)

@@ -76,14 +76,13 @@ test('hostile bytes never throw or leave anything behind, and an honest client i
     }),
     { numRuns: 30 },
   )
-  for (const reason of ['frame_malformed', 'frame_incomplete', 'no_first_frame', 'peer_closed']) {
+  for (const reason of ['frame_malformed', 'frame_incomplete', 'peer_closed']) {
     ok((closings.get(reason) ?? 0) > 0, `nobody was closed for ${reason}`)
   }
 })
 
 function siege(random: Prng, rounds: number): FakeServer & { honest: FakeSocket } {
   const fake = serve([hotHandler(SEND, 'send', 10), typed], {
-    firstFrameMs: 100,
     frameAssemblyMs: 100,
   })
   const { net, clock } = fake

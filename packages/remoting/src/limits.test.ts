@@ -87,20 +87,44 @@ test('a slow client does not hold pooled memory for small replies', () => {
   equal(framesIn(socket.output()).length, 51)
 })
 
-test('a connection must send a whole frame soon', () => {
-  const { net, clock, server } = serve([hotHandler(SEND, 'send', 0)], { firstFrameMs: 1_000 })
-  const silent = net.open()
-  const loris = net.open()
-  const honest = net.open()
-  honest.deliver(frames(1))
-  const frame = frames(1)
-  for (let i = 0; i < 20; i++) {
-    loris.deliver(frame.subarray(i, i + 1))
-    clock.advance(50)
+test('a connection without a request stays open until the idle limit', () => {
+  const { net, clock, server } = serve([hotHandler(SEND, 'send', 0)])
+  const [silent, late, slow] = [net.open(), net.open(), net.open()]
+  slow.deliver(frames(1).subarray(0, 10))
+  clock.advance(119_000)
+  late.deliver(frames(1))
+  slow.deliver(frames(1).subarray(10))
+  clock.advance(3_000)
+  deepEqual(
+    [silent.gone, framesIn(late.output()).length, framesIn(slow.output()).length],
+    [true, 1, 1],
+  )
+  deepEqual([...server.closings], [['idle', 1]])
+})
+
+test('at a limit, a new connection replaces the oldest one that has sent no frame for 10 s', () => {
+  const limits = { connectionsMax: 4, connectionsPerAddressMax: 2 }
+  const { net, clock, server } = serve([hotHandler(SEND, 'send', 0)], limits)
+  const sockets = ['1', '2', '3', '3'].map((host) => net.open(`10.0.0.${host}`))
+  const isServed = (address: string): boolean => {
+    const socket = net.open(address)
+    socket.deliver(frames(1))
+    return framesIn(socket.output())[0]?.code === ResponseCode.SUCCESS
   }
-  clock.advance(60)
-  deepEqual([silent.gone, loris.gone, honest.gone], [true, true, false])
-  equal(server.closings.get('no_first_frame'), 2)
+  const gone = (): boolean[] => sockets.map((socket) => socket.gone)
+  sockets[0]!.deliver(frames(1))
+  sockets[1]!.deliver(frames(1).subarray(0, 10))
+  equal(isServed('10.0.0.4'), false)
+  clock.advance(10_100)
+  equal(isServed('10.0.0.3'), true)
+  deepEqual(gone(), [false, false, true, false])
+  deepEqual(
+    [1, 2, 3].map(() => isServed('10.0.0.4')),
+    [true, true, false],
+  )
+  deepEqual(gone(), [false, true, true, true])
+  clock.settle()
+  deepEqual([server.connections.size, isServed('10.0.0.5')], [4, false])
 })
 
 test('half a frame may take its time, but not for ever', () => {

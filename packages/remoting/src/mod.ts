@@ -35,10 +35,12 @@ export { hostAndPort, isLoopbackHost, parseAddress } from './host-address.ts'
 export { routePing } from './liveness.ts'
 export { type NameServerAnswer, NameServerFailover } from './name-server-failover.ts'
 export {
+  idleLimits,
   type Lane,
   type RemotingClientOptions,
   type RemotingServerOptions,
   remotingClientDefaults,
+  remotingServerDefaults,
 } from './options.ts'
 export {
   closeForRetry,

@@ -60,7 +60,7 @@ export interface RemotingServerOptions extends ConnectionLimits {
   connectionsPerAddressMax: number
   /** Refused connections that may wait for their first request, to be told the reason. Further ones are closed at once. */
   refusalsMax: number
-  /** A new connection is closed when it has not sent a whole frame within this time. */
+  /** A connection that has not sent a whole frame within this time is closed when a new one needs its place. */
   firstFrameMs: number
   /** Turns on TCP keep-alive after this long without traffic, which finds peers whose machine has vanished. */
   keepAliveMs?: number
@@ -74,6 +74,15 @@ export interface RemotingServerOptions extends ConnectionLimits {
 }
 
 const MIB = 1024 * 1024
+const APACHE_IDLE_MS = 120_000
+
+/** Apache's servers limit only the idle time, so a slow transfer gets at least as long. */
+export function idleLimits(
+  idleMs: number,
+): Pick<ConnectionLimits, 'idleMs' | 'frameAssemblyMs' | 'outputStalledMs'> {
+  const transferMs = Math.max(idleMs, APACHE_IDLE_MS)
+  return { idleMs, frameAssemblyMs: transferMs, outputStalledMs: transferMs }
+}
 
 const connectionLimits: ConnectionLimits = {
   frameSizeMax: 16 * MIB,
@@ -107,6 +116,7 @@ const connectionLimits: ConnectionLimits = {
 /** Every option with its default. */
 export const remotingServerDefaults: Omit<RemotingServerOptions, 'host' | 'port' | 'tls'> = {
   ...connectionLimits,
+  ...idleLimits(APACHE_IDLE_MS),
   connectionsMax: 16_000,
   connectionsPerAddressMax: 8_000,
   refusalsMax: 64,

@@ -11,7 +11,7 @@ import { LanguageCode, SerializeType } from '@apogee/protocol'
 import { type Connection, Pause } from './connection/connection.ts'
 import type { PeerMemory } from './connection/peer-memory.ts'
 import { RemotingError } from './connection/requests-in-flight.ts'
-import { ConnectionCounts } from './connection-counts.ts'
+import { ConnectionCounts, type ConnectionRefusal } from './connection-counts.ts'
 import { ConnectionLoop } from './connection-loop.ts'
 import { hostAndPort } from './host-address.ts'
 import { type RemotingServerOptions, remotingServerDefaults } from './options.ts'
@@ -19,6 +19,7 @@ import { RefusedConnections } from './refused-connections.ts'
 import type { RequestObserver } from './requests/dispatcher.ts'
 import type { HandlerRegistry } from './requests/handler.ts'
 import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
+import { SilentConnections } from './silent-connections.ts'
 
 /** Interval at which a stopping server looks for connections that can be closed. */
 const STOP_POLL_MS = 5
@@ -47,6 +48,9 @@ export class RemotingServer {
   private readonly counts = new ConnectionCounts()
   /** The address under which a relayed connection is counted. */
   private readonly attributed = new WeakMap<Connection, string>()
+  private readonly silent = new SilentConnections()
+  /** Connections that are no longer counted, although their sockets may not have closed yet. */
+  private readonly displaced = new WeakSet<Connection>()
   private refusals: RefusedConnections | null = null
   private listener: Listener | null = null
   /** During a stop: since when a closed connection has had no pending output. */
@@ -61,14 +65,13 @@ export class RemotingServer {
   ) {
     this.options = { ...remotingServerDefaults, ...options }
     this.deps = deps
-    const { firstFrameMs } = this.options
     this.loop = new ConnectionLoop(
       this.options,
       {
         pausesPeers: true,
         serializeType: SerializeType.JSON,
         language: LanguageCode.JAVA,
-        firstFrameMs,
+        firstFrameMs: Number.POSITIVE_INFINITY,
         connectTimeoutMs: Number.POSITIVE_INFINITY,
       },
       deps,
@@ -182,9 +185,11 @@ export class RemotingServer {
   /** Takes a connection. Besides the listener of `start`, the owner of a port with several protocols calls this. */
   accept(socket: Socket): void {
     const address = socket.remoteAddress
-    const refusal = this.stopping === null ? this.counts.add(address, this.options) : null
+    const refusal = this.stopping === null ? this.admit(address) : null
     if (this.stopping === null && refusal === null) {
-      this.onAccepted(this.loop.add(socket, true))
+      const connection = this.loop.add(socket, true)
+      this.silent.add(connection)
+      this.onAccepted(connection)
       return
     }
     this.refusedCount++
@@ -201,8 +206,29 @@ export class RemotingServer {
     this.refusals.add(socket, `too many connections: ${refusal.key}=${refusal.limit} is reached`)
   }
 
+  /** Counts a new connection. At a limit, it takes the place of one that has sent no frame within firstFrameMs. */
+  private admit(address: string): ConnectionRefusal | null {
+    const openedBeforeMs = this.loop.clock.monotonicMs() - this.options.firstFrameMs
+    const refusal = this.counts.add(address, this.options)
+    if (refusal === null) return null
+    const isOwnLimit = this.counts.of(address) >= this.options.connectionsPerAddressMax
+    const oldest = this.silent.take(isOwnLimit ? address : null, openedBeforeMs)
+    if (oldest === null) return refusal
+    this.loop.log.warn(
+      'connection_closed',
+      { reason: 'no_first_frame', peer: oldest.remoteAddress },
+      'A connection timed out and was closed',
+    )
+    this.displaced.add(oldest)
+    this.counts.delete(oldest.socket.remoteAddress)
+    oldest.abort('no_first_frame')
+    return this.counts.add(address, this.options)
+  }
+
   private gone(connection: Connection): void {
-    this.counts.delete(this.attributed.get(connection) ?? connection.socket.remoteAddress)
+    this.silent.delete(connection)
+    if (!this.displaced.has(connection))
+      this.counts.delete(this.attributed.get(connection) ?? connection.socket.remoteAddress)
     if (this.loop.connections.size === 0) this.allGone?.()
   }
 }

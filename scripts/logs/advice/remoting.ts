@@ -3,7 +3,7 @@ export const REMOTING_ADVICE: Readonly<Record<string, string>> = {
   callback_failed:
     'If the stack trace in `err` points to your code, fix it. Otherwise report a bug and include the full log line.',
   connection_closed:
-    'Harmless if `reason` is `idle`, or `no_first_frame` from a port probe. Otherwise check the network and the process at `peer`, which was unreachable, stopped reading or sent an incomplete frame.',
+    'Harmless if `reason` is `idle`. `no_first_frame` means that a connection limit is reached, and a silent connection has made room. Otherwise check the network and the process at `peer`, which was unreachable, stopped reading or sent an incomplete frame.',
   connection_half_open:
     'Check the server at `address` and the network path to it. The next request opens a new connection.',
   connection_refused:

@@ -1,8 +1,8 @@
-import { type Clock, discardSocket, type Socket, type Timer } from '@apogee/env'
+import type { Clock, Socket, Timer } from '@apogee/env'
 
-/** Connections that may be open without having sent a byte, and for how long. */
+/** Connections that may be open without having sent a byte, and for how long: Apache's idle limit. */
 const UNDECIDED_MAX = 16_000
-const FIRST_BYTE_MS = 10_000
+const FIRST_BYTE_MS = 120_000
 /** A remoting frame begins with its length, which is at most 16 MiB. HTTP/2 begins with "PRI". */
 const REMOTING_FIRST_BYTE_MAX = 1
 
@@ -24,8 +24,9 @@ export class ProtocolSwitch {
 
   accept(socket: Socket): void {
     if (this.undecided.size >= UNDECIDED_MAX) {
-      discardSocket(socket)
-      return
+      const oldest = this.undecided.keys().next().value!
+      this.forget(oldest)
+      oldest.destroy()
     }
     const timer = this.clock.after(FIRST_BYTE_MS, () => socket.destroy())
     this.undecided.set(socket, timer)

@@ -7,8 +7,8 @@ import type { NodeSocket } from './net-socket.ts'
 import { beginsProxyHeader, type ProxyHeader, readProxyHeader } from './proxy-header.ts'
 import { TLS_HANDSHAKE, type TlsUpgrade } from './tls-upgrade.ts'
 
-/** A balancer sends its header as soon as it has connected. */
-const HEADER_TIMEOUT_MS = 10_000
+/** Apache's idle limit. A balancer may send no header, or send it only with the client's first bytes. */
+const HEADER_TIMEOUT_MS = 120_000
 /** Connections of balancers that may wait for their header. Beyond this number, the oldest is closed. */
 const WAITING_MAX = 4096
 

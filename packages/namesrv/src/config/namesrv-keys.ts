@@ -34,6 +34,16 @@ const serverKeys = {
     why: 'A NameServer without access control should be reachable from other machines only by explicit choice.',
     help: 'Address to listen on. 0.0.0.0 or an empty value means all interfaces.',
   },
+  requestWaitMaxMs: {
+    type: 'int',
+    default: 5000,
+    min: 1,
+    unit: 'ms',
+    reloadable: true,
+    own: true,
+    why: "Apache's NameServer has no such limit, so under overload it serves requests whose clients have already timed out.",
+    help: 'Time for which a request may be queued before it is rejected with SYSTEM_BUSY. Registrations and heartbeats of brokers get at least 31 s.',
+  },
   serverChannelMaxIdleTimeSeconds: {
     type: 'int',
     default: 120,

@@ -119,12 +119,12 @@ test('a message that does not come completely ends its call, however it trickles
   // This stream is always within a message, but each one is complete after a second.
   const shifted = Buffer.concat([MESSAGE.subarray(3), MESSAGE.subarray(0, 3)])
   peer.send(open(7, '/hold'), ...data(7, MESSAGE.subarray(0, 3)))
-  for (let second = 0; second < 31; second++) {
+  for (let second = 0; second < 121; second++) {
     equal(endOf(peer, 3), undefined)
     peer.send(...data(3, Buffer.alloc(1)), ...data(7, shifted))
     peer.settle(1000)
   }
-  for (const id of [3, 5]) match(endOf(peer, id)!, /^4.*not fully received within 30000 ms/s)
+  for (const id of [3, 5]) match(endOf(peer, id)!, /^4.*not fully received within 120000 ms/s)
   deepEqual(
     [endOf(peer, 1), endOf(peer, 7), peer.server.heldBytes < 100],
     [undefined, undefined, true],

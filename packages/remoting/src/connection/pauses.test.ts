@@ -48,7 +48,6 @@ const limits = {
   inputPauseBytes: 2 * KIB,
   laneAgeLimitMs: noAgeLimits,
   sliceMs: 1,
-  firstFrameMs: 1e6,
   frameAssemblyMs: 1e6,
   outputStalledMs: 1e6,
 }

@@ -302,7 +302,7 @@ describe('hostile peers', () => {
     for (let count = 0; count < 100; count++) peer.socket.write(pings)
     peer.settle(2000)
     ok(peer.socket.pendingBytes > 10_000_000, `${peer.socket.pendingBytes} bytes are not read`)
-    peer.settle(70_000)
+    peer.settle(130_000)
     equal(peer.server.connectionCount, 0)
   })
 })
