@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { actionNames } from '@apogee/access'
 import { ApogeeRequestCode, RequestCode } from '@apogee/protocol'
 import type { Access, Need } from '@apogee/remoting'
+import { DIFFERENCES as REQUEST_DIFFERENCES } from '../../e2e/sweep/differences.ts'
 import type { ServedCode, ServerName } from './registries.ts'
 import { type Sources, sendingFiles, servingFiles, testingFiles } from './sources.ts'
 
@@ -46,7 +47,7 @@ export function compatibilityPage(input: PageInput): string {
     '- **Tests**: the test files that mention the code.',
     '- **Recorded**: the programs whose captured frames the protocol tests verify byte for byte.',
   ]
-  return `${[head.join('\n'), ...sections, sentSection(input), missingSection(input), DIFFERENCES].join('\n\n')}\n`
+  return `${[head.join('\n'), ...sections, sentSection(input), missingSection(input), DIFFERENCES, incompleteSection()].join('\n\n')}\n`
 }
 
 function summary({ served }: PageInput): string {
@@ -145,6 +146,23 @@ function missingSection({ served, sources }: PageInput): string {
     row(titles),
     row(titles.map(() => '---')),
     ...rows,
+  ].join('\n')
+}
+
+function incompleteSection(): string {
+  return [
+    '## Incomplete and unusual requests',
+    '',
+    'If Apache RocketMQ 5.5.0 accepts a request and handles it correctly, so does Apogee, within its [limits](limits.md).',
+    'The [request sweep](../../e2e/README.md#request-sweep) compares variants of every supported request. Apache accepts these, and Apogee differs:',
+    '',
+    row(['Request', 'Codes', 'Apache RocketMQ 5.5.0', 'Apogee']),
+    row(['---', '---', '---', '---']),
+    ...REQUEST_DIFFERENCES.map(({ apache, apogee, request, variants }) =>
+      row([request, Object.keys(variants).join(', '), apache, apogee]),
+    ),
+    '',
+    'Requests about users and rules need [access control](../operating/access-control.md) to be enabled.',
   ].join('\n')
 }
 

@@ -6,7 +6,7 @@ const UNIT_TESTS = [
   'packages/console/web/**/*.test.ts',
   'scripts/**/*.test.ts',
   'bench/**/*.test.ts',
-  'e2e/harness/*.test.ts',
+  'e2e/{harness,sweep}/*.test.ts',
   'sim/**/*.test.ts',
 ]
 
@@ -14,6 +14,7 @@ const UNIT_TESTS = [
 const SLOW = [
   // Simulators, tools, and tests that enumerate or draw many cases.
   '{sim,scripts,bench}/**/*.test.ts',
+  'e2e/sweep/*.test.ts',
   'packages/*/src/**/simulator/*.test.ts',
   'packages/*/src/**/*{histories,crash,fuzz,random,sweep}*.test.ts',
   'packages/store/src/{testing,recovery,replication,convert,check}/*.test.ts',

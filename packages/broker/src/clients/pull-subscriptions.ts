@@ -85,7 +85,8 @@ export class PullSubscriptions {
     if (subscription === undefined) {
       return this.fail(ResponseCode.SUBSCRIPTION_NOT_EXIST, "the consumer's subscription not exist")
     }
-    if (subscription.data.subVersion < subVersion) {
+    // A heartbeat without a version counts as the latest, as in Apache's broker.
+    if (subscription.data.subVersion !== 0 && subscription.data.subVersion < subVersion) {
       const remark = "the consumer's subscription not latest"
       return this.fail(ResponseCode.SUBSCRIPTION_NOT_LATEST, remark)
     }

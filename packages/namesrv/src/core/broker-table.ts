@@ -68,6 +68,16 @@ export class BrokerTable {
     return this.clusters
   }
 
+  /** Like `member`, for heartbeats. Apache's NameServer ignores their broker name, so it can be empty. */
+  sender(brokerName: string, brokerAddr: string): BrokerMember | null {
+    if (brokerName !== '') return this.member(brokerName, brokerAddr)
+    for (const replicaSet of this.replicaSets.values()) {
+      const member = memberAt(replicaSet, brokerAddr)
+      if (member !== null) return member
+    }
+    return null
+  }
+
   /** Returns the member of this broker name that has this address. */
   member(brokerName: string, brokerAddr: string): BrokerMember | null {
     const replicaSet = this.replicaSets.get(brokerName)

@@ -86,7 +86,7 @@ export class RouteTable {
 
   /** Handles BROKER_HEARTBEAT (904): notes that the broker is alive. Returns false when the broker is not registered. */
   heartbeat(brokerName: string, brokerAddr: string, nowMs: number): boolean {
-    const member = this.brokers.member(brokerName, brokerAddr)
+    const member = this.brokers.sender(brokerName, brokerAddr)
     if (member === null) return false
     assert(nowMs >= member.lastSeenMs, 'time went back', nowMs, member.lastSeenMs)
     member.lastSeenMs = nowMs
@@ -101,7 +101,7 @@ export class RouteTable {
     nowMs: number,
   ): { changed: boolean; known: DataVersion | null } {
     this.heartbeat(brokerName, brokerAddr, nowMs)
-    const known = this.brokers.member(brokerName, brokerAddr)?.dataVersion ?? null
+    const known = this.brokers.sender(brokerName, brokerAddr)?.dataVersion ?? null
     const same = known !== null && dataVersion !== null && sameDataVersion(known, dataVersion)
     return { changed: !same, known }
   }

@@ -93,6 +93,11 @@ function absent(value: JsonValue | undefined): value is null | undefined {
   return value === undefined || value === null
 }
 
+/** Like fastjson, every codec but `text` reads an empty string as a missing value. */
+function blank(value: JsonValue | undefined): value is null | undefined | '' {
+  return absent(value) || value === ''
+}
+
 /** A string. Numbers and booleans are accepted as their text, as fastjson does. */
 export function text(missing = ''): BodyCodec<string> {
   return {
@@ -111,7 +116,7 @@ function number(
 ): BodyCodec<number> {
   return {
     decode: (value, path) => {
-      if (absent(value) || value === '') return missing
+      if (blank(value)) return missing
       const spelled = typeof value === 'string' && /^-?[0-9.eE+-]{1,24}$/.test(value)
       const read = spelled ? Number(value) : value
       return typeof read === 'number' && fits(read) ? read : wrong(path, wanted)
@@ -150,7 +155,7 @@ export function double(missing = 0): BodyCodec<number> {
 export function bool(missing = false): BodyCodec<boolean> {
   return {
     decode: (value, path) => {
-      if (absent(value) || value === '') return missing
+      if (blank(value)) return missing
       if (typeof value === 'boolean') return value
       const word = typeof value === 'object' ? '' : String(value).toLowerCase()
       if (word === 'true' || word === '1') return true
@@ -167,7 +172,7 @@ export function name<T extends string>(names: readonly T[], missing: T): BodyCod
     spellings.set(one.toUpperCase(), one).set(String(ordinal), one)
   return {
     decode: (value, path) => {
-      if (absent(value)) return missing
+      if (blank(value)) return missing
       const found =
         typeof value === 'object' ? undefined : spellings.get(String(value).toUpperCase())
       return found ?? wrong(path, `one of ${names.join(', ')}`)
@@ -198,7 +203,7 @@ export function optional<T>(codec: BodyCodec<T>): BodyCodec<T | undefined> {
 export function list<T>(codec: BodyCodec<T>): BodyCodec<T[]> {
   return {
     decode: (value, path) => {
-      if (absent(value)) return []
+      if (blank(value)) return []
       if (!Array.isArray(value)) return wrong(path, 'a list')
       const items: T[] = []
       for (const item of value) {
@@ -245,7 +250,7 @@ function keyedMap<K extends string | number, T>(
   return {
     decode: (value, path) => {
       const map = new Map<K, T>()
-      if (absent(value)) return map
+      if (blank(value)) return map
       if (!(value instanceof JsonMap)) return wrong(path, 'an object')
       for (const [text, member] of value.fields) {
         if (member === null) continue
@@ -327,7 +332,7 @@ export function entriesOf<K, V>(
   return {
     decode: (value, path) => {
       const entries: BodyEntry<K, V>[] = []
-      if (absent(value)) return entries
+      if (blank(value)) return entries
       if (!(value instanceof JsonMap)) return wrong(path, 'an object')
       for (const [text, member] of value.fields) {
         const key = parseFastjson(Buffer.from(text), { hasExactKeys: value.hasExactKeys })
@@ -400,10 +405,13 @@ export function record<T extends object>(
   return {
     decode: (value, path) => {
       if (!(value instanceof JsonMap)) {
-        if (!absent(value)) return wrong(path, 'an object')
+        if (!blank(value)) return wrong(path, 'an object')
       }
-      const fields =
-        absent(value) || value.hasExactKeys ? value?.fields : names.resolve(value.fields)
+      const fields = blank(value)
+        ? undefined
+        : value.hasExactKeys
+          ? value.fields
+          : names.resolve(value.fields)
       const result: Record<string, unknown> = {}
       for (const [member, codec] of codecs) {
         const read = codec.decode(fields?.get(member), `${path}.${member}`)

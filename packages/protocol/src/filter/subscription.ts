@@ -55,7 +55,10 @@ export function buildSubscription(
  */
 export function normalizeSubscription(data: SubscriptionData): Decoded<SubscriptionData> {
   if (data.classFilterMode) return tagSubscription(data.topic, SUB_ALL, data.subVersion)
-  return buildSubscription(data.topic, data.subString, data.expressionType, data.subVersion)
+  // Apache's broker ignores the expression of a tag filter, so a client may list only the tags.
+  const listed = isTagType(data.expressionType) ? data.tagsSet.join('||') : ''
+  const expression = data.subString || listed
+  return buildSubscription(data.topic, expression, data.expressionType, data.subVersion)
 }
 
 /** Whether a consumer's handler receives a message. Compiles SQL92 at each call, so it is not for the delivery path. */

@@ -88,6 +88,13 @@ export class FieldValues {
     return this.checked(slot, parseAsciiLong(frame.buffer, this.textStart, this.textEnd))
   }
 
+  /** An absent or empty value is 0. */
+  optionalLong(frame: Frame, slot: number): number {
+    this.optionalText(frame, slot)
+    if (this.textEnd === this.textStart) return 0
+    return this.checked(slot, parseAsciiLong(frame.buffer, this.textStart, this.textEnd))
+  }
+
   optionalBoolean(frame: Frame, slot: number, absent: boolean): boolean {
     if (!this.optionalText(frame, slot)) return absent
     return parseAsciiBoolean(frame.buffer, this.textStart, this.textEnd)

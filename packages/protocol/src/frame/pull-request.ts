@@ -1,4 +1,5 @@
 import type { Malformed } from '@apogee/base'
+import { PullSysFlag } from '../message/sys-flag.ts'
 import { FieldValues } from './field-values.ts'
 import { EMPTY, type Frame } from './frame.ts'
 
@@ -64,12 +65,13 @@ export function decodePull(frame: Frame, into: PullFields): Malformed | null {
   into.queueOffset = values.long(frame, 3)
   into.maxMsgNums = values.int(frame, 4)
   into.sysFlag = values.int(frame, 5)
-  into.commitOffset = values.long(frame, 6)
-  into.suspendTimeoutMillis = values.long(frame, 7)
+  const commits = (into.sysFlag & PullSysFlag.COMMIT_OFFSET) !== 0
+  into.commitOffset = commits ? values.long(frame, 6) : values.optionalLong(frame, 6)
+  into.suspendTimeoutMillis = values.optionalLong(frame, 7)
   values.optionalText(frame, 8)
   into.subscriptionStart = values.textStart
   into.subscriptionEnd = values.textEnd
-  into.subVersion = values.long(frame, 9)
+  into.subVersion = values.optionalLong(frame, 9)
   values.optionalText(frame, 10)
   into.expressionTypeStart = values.textStart
   into.expressionTypeEnd = values.textEnd

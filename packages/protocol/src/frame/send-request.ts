@@ -65,7 +65,7 @@ export class SendFields {
 export function decodeSend(frame: Frame, into: SendFields): Malformed | null {
   values.locate(frame)
   into.buffer = frame.buffer
-  values.text(frame, 0)
+  values.optionalText(frame, 0)
   into.producerGroupStart = values.textStart
   into.producerGroupEnd = values.textEnd
   values.text(frame, 1)

@@ -78,9 +78,9 @@ function fieldsOf(value: JsonValue | undefined): ExtFields | null | Malformed {
   return fields
 }
 
-/** Returns the value of an integer, also of one in quotes; 0 when it is missing and NaN for anything else. */
+/** Returns the value of an integer, also of one in quotes; 0 when it is missing or empty, and NaN for anything else. */
 function intOf(value: JsonValue | undefined): number {
-  if (value === undefined || value === null) return 0
+  if (value === undefined || value === null || value === '') return 0
   if (typeof value === 'string' && !/^-?[0-9]{1,11}$/.test(value)) return Number.NaN
   if (typeof value !== 'number' && typeof value !== 'string') return Number.NaN
   const number = Number(value)

@@ -6,9 +6,9 @@ export const PopLiteMessageRequestHeader = {
   /** The topic to which the lite topics belong. */
   topic: 'string',
   maxMsgNum: 'int',
-  invisibleTime: 'long',
+  invisibleTime: 'long=0',
   /** How long the broker may hold the request when there is no message, ms. */
-  pollTime: 'long',
+  pollTime: 'long=0',
   bornTime: 'long=0',
   attemptId: 'string?',
 } as const

@@ -34,7 +34,7 @@ export const RegisterBrokerRequestHeader = {
   brokerName: 'string',
   brokerAddr: 'string',
   clusterName: 'string',
-  haServerAddr: 'string',
+  haServerAddr: 'string=',
   brokerId: 'long',
   heartbeatTimeoutMillis: 'long?',
   enableActingMaster: 'boolean?',
@@ -82,14 +82,14 @@ export const UnRegisterBrokerRequestHeader = {
   brokerName: 'string',
   brokerAddr: 'string',
   clusterName: 'string',
-  brokerId: 'long',
+  brokerId: 'long=0',
 } as const
 
 /** BROKER_HEARTBEAT (904). */
 export const BrokerHeartbeatRequestHeader = {
   clusterName: 'string',
   brokerAddr: 'string',
-  brokerName: 'string',
+  brokerName: 'string=',
   brokerId: 'long?',
   epoch: 'int?',
   maxOffset: 'long?',
@@ -100,10 +100,10 @@ export const BrokerHeartbeatRequestHeader = {
 
 /** QUERY_DATA_VERSION (322). */
 export const QueryDataVersionRequestHeader = {
-  brokerName: 'string',
+  brokerName: 'string=',
   brokerAddr: 'string',
   clusterName: 'string',
-  brokerId: 'long',
+  brokerId: 'long=0',
 } as const
 export type QueryDataVersionRequestHeader = HeaderOf<typeof QueryDataVersionRequestHeader>
 

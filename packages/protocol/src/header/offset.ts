@@ -76,7 +76,7 @@ export const ResetOffsetRequestHeader = {
   topic: 'string',
   queueId: 'int=-1',
   offset: 'long?',
-  timestamp: 'long',
+  timestamp: 'long=0',
   isForce: 'boolean=false',
   /** Apogee only, from a preview: the comma-separated offsets of the selected queues, and COUNT_UNFINISHED's mark. */
   offsets: 'string?',

@@ -5,14 +5,14 @@ export const PopMessageRequestHeader = {
   consumerGroup: 'string',
   topic: 'string',
   /** −1 for any queue. */
-  queueId: 'int',
+  queueId: 'int=0',
   maxMsgNums: 'int',
-  invisibleTime: 'long',
+  invisibleTime: 'long=0',
   /** How long the broker may hold the request when there is no message, ms. */
-  pollTime: 'long',
+  pollTime: 'long=0',
   bornTime: 'long=0',
   /** The place where a new group begins to read: ConsumeInitMode. */
-  initMode: 'int',
+  initMode: 'int=0',
   expType: 'string?',
   exp: 'string?',
   order: 'boolean=false',
@@ -47,7 +47,7 @@ export type AckMessageRequestHeader = HeaderOf<typeof AckMessageRequestHeader>
 /** PEEK_MESSAGE (200052). */
 export const PeekMessageRequestHeader = {
   topic: 'string',
-  queueId: 'int',
+  queueId: 'int=0',
   maxMsgNums: 'int',
   consumerGroup: 'string',
 } as const
@@ -83,8 +83,8 @@ export const NotificationRequestHeader = {
   consumerGroup: 'string',
   topic: 'string',
   /** −1 for any queue. */
-  queueId: 'int',
-  pollTime: 'long',
+  queueId: 'int=0',
+  pollTime: 'long=0',
   bornTime: 'long=0',
   order: 'boolean=false',
   attemptId: 'string?',
@@ -108,7 +108,7 @@ export const NotificationResponseHeader = {
 export const PollingInfoRequestHeader = {
   consumerGroup: 'string',
   topic: 'string',
-  queueId: 'int',
+  queueId: 'int=0',
 } as const
 export type PollingInfoRequestHeader = HeaderOf<typeof PollingInfoRequestHeader>
 

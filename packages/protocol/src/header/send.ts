@@ -2,12 +2,12 @@ import type { HeaderOf } from './table.ts'
 
 /** SEND_MESSAGE (10), SEND_REPLY_MESSAGE (324). SEND_BATCH_MESSAGE (320) has the V2 form below. */
 export const SendMessageRequestHeader = {
-  producerGroup: 'string',
+  producerGroup: 'string=',
   topic: 'string',
-  defaultTopic: 'string',
-  defaultTopicQueueNums: 'int',
+  defaultTopic: 'string=',
+  defaultTopicQueueNums: 'int=4',
   queueId: 'int',
-  sysFlag: 'int',
+  sysFlag: 'int=0',
   bornTimestamp: 'long',
   flag: 'int',
   properties: 'string?',
@@ -20,12 +20,12 @@ export type SendMessageRequestHeader = HeaderOf<typeof SendMessageRequestHeader>
 
 /** SEND_MESSAGE_V2 (310), SEND_BATCH_MESSAGE (320), SEND_REPLY_MESSAGE_V2 (325): the same fields with one-letter names. */
 export const SendMessageRequestHeaderV2 = {
-  producerGroup: ['string', 'a'],
+  producerGroup: ['string=', 'a'],
   topic: ['string', 'b'],
-  defaultTopic: ['string', 'c'],
-  defaultTopicQueueNums: ['int', 'd'],
+  defaultTopic: ['string=', 'c'],
+  defaultTopicQueueNums: ['int=4', 'd'],
   queueId: ['int', 'e'],
-  sysFlag: ['int', 'f'],
+  sysFlag: ['int=0', 'f'],
   bornTimestamp: ['long', 'g'],
   flag: ['int', 'h'],
   properties: ['string?', 'i'],
@@ -101,7 +101,7 @@ export const EndTransactionRequestHeader = {
   commitLogOffset: 'long',
   commitOrRollback: 'int',
   fromTransactionCheck: 'boolean=false',
-  msgId: 'string',
+  msgId: 'string=',
   transactionId: 'string?',
 } as const
 export type EndTransactionRequestHeader = HeaderOf<typeof EndTransactionRequestHeader>

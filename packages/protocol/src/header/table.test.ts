@@ -78,7 +78,7 @@ test('every header table has only kinds that exist, and no wire name twice', () 
     equal(new Set(wireNames).size, wireNames.length, name)
     for (const [field, spec] of fields) {
       const kind = typeof spec === 'string' ? spec : spec[0]
-      ok(/^(string|int|long|boolean)(\?|=[a-z0-9-]+)?$/.test(kind), `${name}.${field}`)
+      ok(/^(string|int|long|boolean)(\?|=[a-z0-9-]+)?$|^string=$/.test(kind), `${name}.${field}`)
     }
   }
 })

@@ -12,6 +12,9 @@ import { saturatedLong } from '../text/ascii.ts'
 //
 // The TypeScript type, the decoder and the encoder are derived from this table. Field names and types are those of the
 // Java class with the same name. In a frame every value is a string, in JSON and binary headers alike.
+//
+// Apache's servers check no field for presence. So a field of a request is required only if they cannot serve the request
+// without it, and a primitive Java field defaults to 0. The request sweep (e2e/sweep) verifies that.
 
 /**
  * The extension fields of a frame by their names in the frame. This is a Map, because a field can have any name, even

@@ -3,7 +3,7 @@ import type { HeaderOf } from './table.ts'
 /** UPDATE_AND_CREATE_TOPIC (17). */
 export const CreateTopicRequestHeader = {
   topic: 'string',
-  defaultTopic: 'string',
+  defaultTopic: 'string=',
   readQueueNums: 'int',
   writeQueueNums: 'int',
   perm: 'int',
