@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs commands that a Debian machine may lack. Each argument is a command, `=` and its package where that has another
-# name: install-tools.sh strace ip=iproute2. Needs root; does nothing when all is there.
+# name: install-tools.sh strace ip=iproute2. Needs root, or sudo without a password if CI is set; does nothing when all is there.
 # The absolute path of a file can stand in place of a command. The services of the packages are neither started nor enabled.
 set -eu
 
@@ -12,6 +12,7 @@ done
 
 [ -z "$missing" ] && exit 0
 if [ "$(id -u)" -ne 0 ]; then
+  [ -z "${CI:-}" ] || exec sudo -n -E sh "$0" "$@"
   echo "root is needed to install:$missing" >&2
   exit 1
 fi

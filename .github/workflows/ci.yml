@@ -81,9 +81,6 @@ jobs:
           path: .cache
           key: e2e${{ matrix.run }}-${{ matrix.section }}-${{ hashFiles('e2e/**') }}
           restore-keys: e2e${{ matrix.run }}-${{ matrix.section }}-
-      # The suite installs these load balancers by itself only when it runs as root.
-      - if: ${{ env.FULL && matrix.section == 'grpc' }}
-        run: sudo sh e2e/install-tools.sh haproxy nginx /usr/lib/nginx/modules/ngx_stream_module.so=libnginx-mod-stream
       - if: ${{ contains(fromJSON('["cli", "containers", "kubernetes", "monitoring"]'), matrix.section) }}
         uses: mamba-org/setup-micromamba@v2
         with:

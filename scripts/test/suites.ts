@@ -64,6 +64,9 @@ export const SUITES: readonly Suite[] = [
         '/usr/include/stdio.h=libc6-dev',
         'mkfs.ext4=e2fsprogs',
         'mkfs.xfs=xfsprogs',
+        'mkfs.btrfs=btrfs-progs',
+        'mkfs.exfat=exfatprogs',
+        'mount.exfat-fuse=exfat-fuse',
         'losetup=mount',
         'mount',
         'strace',
@@ -109,7 +112,7 @@ export const SUITES: readonly Suite[] = [
     tools: ['promtool=prometheus', 'prometheus', 'strace', 'mount', 'prlimit=util-linux'],
   }),
   e2e('browser', { concurrency: 2, tools: ['chromium'], gateFile: 'e2e/browser/single.test.ts' }),
-  e2e('cli', { concurrency: 2, tools: ['tmux', 'bash', 'busybox'] }),
+  e2e('cli', { concurrency: 2, tools: ['tmux', 'bash', 'busybox', '/usr/bin/rclone=rclone'] }),
   e2e('access', {
     concurrency: 2,
     build: '../../e2e/access/build.ts',
