@@ -18,9 +18,10 @@ const isCheckout = existsSync(join(folder, SOURCE))
  * from a git URL has the folders of the repository.
  */
 const COMPILED = ['../dist/main.js', '../../../dist/packages/apogee/dist/main.js']
+const PINNED_MAJOR = 26
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGKILL: 9, SIGTERM: 15 }
 
-if (isCheckout ? process.features.typescript : isNewEnough()) {
+if (isCheckout ? await runsSources() : isNewEnough()) {
   module.enableCompileCache(join(modulesFolder(), '.cache/apogee'))
   quietSqlite()
   const { main } = await import(isCheckout ? SOURCE : compiledProgram())
@@ -54,6 +55,16 @@ function quietSqlite() {
   }
 }
 
+/**
+ * Stripping types is not enough: the sources use the syntax and the library of the pinned version. Without that Node, they
+ * are tried on any that has `await using`.
+ */
+async function runsSources() {
+  const major = Number.parseInt(process.versions.node, 10)
+  if (!process.features.typescript || major < 24) return false
+  return major >= PINNED_MAJOR || (await import('./pinned-node.js')).pinnedNode() === null
+}
+
 /** Whether Node is 22.15 or newer: older versions have no zstd in node:zlib. */
 function isNewEnough() {
   const [major, minor] = process.versions.node.split('.').map(Number)
@@ -65,7 +76,10 @@ async function runPinned() {
   const node = isCheckout ? (await import('./pinned-node.js')).pinnedNode() : null
   if (node === null) {
     const remedy = isCheckout ? ' In a checkout, run: npm ci' : ''
-    process.stderr.write(`apogee needs Node 22.15 or newer; this is ${process.version}.${remedy}\n`)
+    const needed = isCheckout ? PINNED_MAJOR : '22.15'
+    process.stderr.write(
+      `apogee needs Node ${needed} or newer; this is ${process.version}.${remedy}\n`,
+    )
     process.exit(1)
   }
   // The IPC channel closes when this process ends, in whatever way, so that the child notices it.

@@ -1,4 +1,4 @@
-import { equal, ok, rejects } from 'node:assert/strict'
+import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
@@ -25,6 +25,22 @@ test('under an old Node the pinned one runs, and signals reach it', options, asy
   await run.event('reload')
   run.kill('SIGTERM')
   equal(await run.ended, 0)
+})
+
+test('a Node that strips types, but is older than the pinned one, does not run the sources', () => {
+  const launcher = join(import.meta.dirname, '../../bin/apogee.js')
+  const runsItself = (version: string): boolean => {
+    const preload = `Object.defineProperty(process.versions, 'node', { value: '${version}' })
+      process.getBuiltinModule('node:child_process').ChildProcess.prototype.spawn = () => process.exit(0)`
+    const args = [
+      '--import',
+      `data:text/javascript,${encodeURIComponent(preload)}`,
+      launcher,
+      '--version',
+    ]
+    return /\d+\.\d+\.\d+/.test(execFileSync(process.execPath, args, { encoding: 'utf8' }))
+  }
+  deepEqual(['22.18.0', '24.11.0', process.versions.node].map(runsItself), [false, false, true])
 })
 
 test('the program ends when its launcher is killed', options, async (t) => {
