@@ -1,4 +1,5 @@
 # Apogee's image; docs/operating/containers.md describes it. BASE can be any image with Node 22.18 or newer, npm, sh and bash.
+# It needs BuildKit or Podman. If Docker fails to parse the platform below, install buildx or set DOCKER_BUILDKIT=1.
 ARG BASE=docker.io/library/node:26-slim
 
 # Apogee has no native code. So this stage runs on the platform of the builder, whatever the platform of the image is.

@@ -4,6 +4,7 @@ import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -92,6 +93,15 @@ async function assertRepair(object: string): Promise<void> {
   match(await errorsOf(CHECK, 1), new RegExp(`^Damaged or missing object: ${object}$`, 'm'))
   match(await run(UPLOAD), /replaced the damaged or missing objects/)
   match(await run(CHECK), /is intact; restore points: 2$/m)
+}
+
+/** Returns a script in which rclone first runs `lines`, with the real one in $real. */
+async function withWrapper(lines: string, script: string): Promise<string> {
+  const real = await condaProgram('rclone', 'conda-s3')
+  mkdirSync(join(cwd, 'wrapper'), { recursive: true })
+  const text = `#!/bin/sh\nreal='${real}'\n${lines}\nexec "$real" "$@"\n`
+  writeFileSync(join(cwd, 'wrapper/rclone'), text, { mode: 0o755 })
+  return `PATH=$PWD/wrapper:$PATH; ${script}`
 }
 
 before(async () => {
@@ -220,10 +230,70 @@ test('a wrong password or an outage is not reported as damage', async () => {
     match(await errorsOf(`${password}; ${script}`, 1), /^BACKUP_WRONG_PASSWORD[^\n]*\n$/)
   }
   const outage = `case "$*" in *cat*/log/*|*hashsum*/files*) echo connection reset >&2; exit 5;; esac`
-  const wrapper = `#!/bin/sh\n${outage}\nexec '${await condaProgram('rclone', 'conda-s3')}' "$@"\n`
-  mkdirSync(join(cwd, 'outage'))
-  writeFileSync(join(cwd, 'outage/rclone'), wrapper, { mode: 0o755 })
-  const errors = await errorsOf(`PATH=$PWD/outage:$PATH; ${CHECK}`, 1)
+  const errors = await errorsOf(await withWrapper(outage, CHECK), 1)
   match(errors, /^BACKUP_UNREADABLE/m)
   doesNotMatch(errors, /DAMAGED/)
+})
+
+test('a fault of rclone or of its settings is never saved as damage', async () => {
+  const faults = [
+    'echo Transferred: 0 B',
+    'case $1 in cat) exit 0;; esac',
+    'case $1 in cat) "$real" "$@"; echo more; exit;; esac',
+    'case "$*" in lsf*-R*) "$real" "$@" | grep -v indexes/; exit 0;; esac',
+    'case $1 in cat) echo unexpected EOF >&2; exit 1;; esac',
+    'export RCLONE_CRYPT_NO_DATA_ENCRYPTION=true',
+  ]
+  for (const fault of faults) {
+    const errors = await errorsOf(await withWrapper(fault, CHECK), 1)
+    match(errors, /^(RCLONE_UNUSABLE|BACKUP_UNREADABLE|BACKUP_WRONG_PASSWORD)/m, fault)
+    equal(existsSync(pathOf('damaged')), false, fault)
+  }
+  const once = `[ $1 != cat ] || [ -e failed ] || { : >failed; echo failed to authenticate decrypted block >&2; exit 1; }`
+  await run(await withWrapper(once, CHECK))
+  const cut = 'case "$*" in *--crypt-*) ;; cat*) echo unexpected EOF >&2; exit 1;; esac'
+  await run(await withWrapper(cut, CHECK))
+})
+
+test('variables that would change what rclone does are named and ignored', async () => {
+  const variables =
+    'PROGRESS=true DRY_RUN=true EXCLUDE=manifest MAX_DEPTH=1 MIN_SIZE=1G CSV=true BASE64=true COUNT=1 RETRIES=0 LOG_FILE=log LOCAL_TIME_TYPE=btime'
+  const names = variables.split(' ').map((one) => `RCLONE_${one}`)
+  const exported = `export ${names.join(' ')} RCLONE_BWLIMIT=1G RCLONE_S3_REGION=x`
+  const ignored = (await errorsOf(`${exported}; ${CHECK}`, 0)).match(/^\S+(?= is ignored)/gm)
+  deepEqual(ignored?.sort(), names.map((one) => one.split('=')[0]!).sort())
+  match(await run(`${exported}; ${UPLOAD}`), /is up to date/)
+  await run(`rm -r bucket; ${exported}; ${UPLOAD}; ${DOWNLOAD}`)
+  deepEqual(await intactPoints(), times)
+})
+
+for (const rclone of ['rclone', '/usr/bin/rclone']) {
+  test(`${rclone} takes the remote from variables, and continues the uploads of other versions`, async () => {
+    const use = `real=$(command -v ${rclone}); mkdir -p own; ln -sf "$real" own/rclone; PATH=$PWD/own:$PATH
+      export RCLONE_CONFIG=/dev/null RCLONE_CONFIG_VAULT_TYPE=crypt RCLONE_CONFIG_VAULT_REMOTE=$PWD/bucket TZ=Asia/Shanghai
+      export RCLONE_CRYPT_FILENAME_ENCRYPTION=off RCLONE_CRYPT_PASSWORD=$(echo test-password | rclone obscure -)`
+    match(await run(`${use}; ${UPLOAD}`), /is up to date/)
+    flip(pathOf(`files/${second}/${LOG}`))
+    match(await errorsOf(`${use}; ${CHECK}`, 1), /^BACKUP_DAMAGED/m)
+    await run(`${use}; ${UPLOAD}; ${CHECK}; ${DOWNLOAD}`)
+    deepEqual(await intactPoints(), times)
+  })
+}
+
+test('an index has the modification times as earlier versions of the script wrote them', async () => {
+  await run(`touch -d '2028-02-29 23:59:58' local/manifest; ${UPLOAD}`)
+  const index = await run('rclone cat vault:mq/indexes --include "3-*"')
+  const format = "--format stp --separator ' ' --time-format unixnano"
+  const listed = await run(`rclone lsf local -R --files-only ${format}`)
+  for (const line of index.trim().split('\n'))
+    match(listed, new RegExp(`^${line.replace(/ \S+$/, '')}$`, 'm'))
+})
+
+test('files of other systems in the directory or the bucket change nothing', async () => {
+  await run(`for folder in $(find local bucket -type d); do
+    mkdir $folder/@eaDir; touch $folder/.DS_Store $folder/._manifest $folder/Thumbs.db $folder/@eaDir/0
+  done`)
+  match(await run(UPLOAD), /is up to date/)
+  await run(`${CHECK}; ${DOWNLOAD}`)
+  deepEqual(await intactPoints('local'), times)
 })

@@ -252,6 +252,16 @@ test('a scheduled check of the bucket mounts neither the backups nor the passwor
   }
 })
 
+test('only the backup and check pods get the service account of the backups', async () => {
+  const own = ['backup.serviceAccountName=bucket', 'backup.remote.checkSchedule=@weekly']
+  const objects = await render([...REMOTE_BACKUP, ...own, 'serviceAccount.name=mq'])
+  const users = objects.filter((one) =>
+    JSON.stringify(one).includes('"serviceAccountName":"bucket"'),
+  )
+  deepEqual(users, [find(objects, 'CronJob', '-backup'), find(objects, 'CronJob', '-check')])
+  match((await warnings(own.slice(0, 1))).join(), /without backup.enabled/)
+})
+
 test('backups need a claim only without a remote, and a remote needs its Secret', async () => {
   const temporary = 'backup.remote.temporaryVolume.emptyDir.sizeLimit=1Gi'
   for (const [source, ...settings] of [

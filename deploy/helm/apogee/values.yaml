@@ -69,6 +69,8 @@ backup:
   timeoutSeconds: 3600
   # monitoring.prometheusRule alerts when the last backup is older than this. Must exceed the schedule's interval.
   maxAgeSeconds: 3600
+  # An existing service account for the backup and check pods alone, such as one with a role for the bucket.
+  serviceAccountName: ""
   # Uploads each backup with rclone, for example to an S3 bucket.
   remote:
     # A crypt remote and a path, such as vault:mq. Use a separate path for each release.

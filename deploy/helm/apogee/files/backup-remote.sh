@@ -1,5 +1,6 @@
 #!/bin/sh
-# Copies a directory of `apogee backup` to or from an rclone crypt remote; see docs/operating/backup.md. Needs rclone and flock.
+# Copies a directory of `apogee backup` to or from an rclone crypt remote; see docs/operating/backup.md. Needs flock, and rclone 1.60 or
+# later.
 #
 #   backup-remote.sh upload DIRECTORY REMOTE:PATH
 #   backup-remote.sh download DIRECTORY REMOTE:PATH     exits with 66 if the remote has no backup
@@ -23,9 +24,77 @@ fail() {
   exit "${2:-1}"
 }
 
+# rclone takes every flag from a variable too, and many would change what it lists, copies or prints. Only those that define
+# a remote, or tune the connection to it, stay.
+drop_variables() {
+  backends=
+  for name in $(awk 'BEGIN { for (name in ENVIRON) if (name ~ /^RCLONE_[A-Za-z0-9_]+$/) print name }'); do
+    case ${name#RCLONE_} in
+      CONFIG | CONFIG_* | PASSWORD_COMMAND | ASK_PASSWORD | CACHE_DIR | TEMP_DIR) continue ;;
+      CA_CERT | CLIENT_CERT | CLIENT_KEY | CLIENT_PASS | NO_CHECK_CERTIFICATE | HEADER | HEADER_DOWNLOAD | HEADER_UPLOAD) continue ;;
+      BIND | DSCP | DISABLE_HTTP2 | DISABLE_HTTP_KEEP_ALIVES | NO_GZIP_ENCODING | USE_COOKIES | USER_AGENT) continue ;;
+      BWLIMIT | BWLIMIT_FILE | TPSLIMIT | TPSLIMIT_BURST | TRANSFERS | CHECKERS | MAX_CONNECTIONS | MULTI_THREAD_*) continue ;;
+      BUFFER_SIZE | MAX_BUFFER_MEMORY | USE_MMAP | TIMEOUT | CONTIMEOUT | EXPECT_CONTINUE_TIMEOUT | RETRIES_SLEEP) continue ;;
+      # With 0, rclone does nothing and succeeds.
+      RETRIES | LOW_LEVEL_RETRIES) ! printenv "$name" | grep -qx '[1-9][0-9]*' || continue ;;
+      LOCAL_* | *_VERSIONS | *_VERSION_DELETED | CRYPT_PASS_BAD_BLOCKS) ;;
+      *)
+        backends=${backends:-$(env -i PATH="$PATH" HOME="$work" rclone help backends | awk '/^  [a-z]/ { print toupper($1) }')}
+        option=${name#RCLONE_}
+        ! echo "$backends" | grep -qxF "${option%%_*}" || continue
+        ;;
+    esac
+    echo "$name is ignored, because it neither defines a remote nor tunes the connection" >&2
+    unset "$name"
+  done
+}
+
+# A result that is known in advance proves that rclone runs, and prints nothing but data.
+require_rclone() {
+  [ "$(printf 123456789 | rclone hashsum crc32 2>"$work/errors")" = 'cbf43926  -' ] || fail "$(cat "$work/errors")
+RCLONE_UNUSABLE: rclone does not print a plain checksum; install version 1.60 or later, and check its configuration"
+  rclone listremotes --long >"$work/remotes"
+  awk -F ': *' -v name="${remote%%:*}" '$1 == name && $2 ~ /^crypt( |$)/ { found = 1 } END { exit !found }' "$work/remotes" ||
+    fail "UPLOAD_NOT_ENCRYPTED: ${remote%%:*} is not an rclone remote of type crypt; backups contain passwords"
+}
+
+# Prints the likely cause of the errors in a file, if the storage has refused a request.
+cause_of() {
+  refused="BUCKET_REFUSED: the storage of $remote"
+  case $(cat "$1") in
+    *NoSuchBucket*) echo "BUCKET_NOT_FOUND: the bucket of $remote does not exist; check the crypt remote's \`remote\` and the endpoint, or create the bucket" ;;
+    *InvalidObjectState* | *'Object in GLACIER'*) echo "BACKUP_ARCHIVED: objects of $remote are in an archive storage class; restore them there, and remove the lifecycle rule" ;;
+    *SecondLevelDomainForbidden* | *PathStyleDomainForbidden*) echo "$refused takes no path-style requests; set \`provider\` to that of the service, such as Alibaba or TencentCOS" ;;
+    *InvalidAccessKeyId*) echo "$refused does not know the access key; check \`access_key_id\` and the endpoint" ;;
+    *SignatureDoesNotMatch*) echo "$refused rejects the signature; check \`secret_access_key\`, and any proxy in between" ;;
+    *RequestTimeTooSkewed*) echo "$refused rejects the time of the request; set this machine's clock" ;;
+    *ExpiredToken* | *TokenExpired* | *InvalidToken*) echo "$refused rejects the session token; renew the temporary credentials" ;;
+    *PermanentRedirect* | *AuthorizationHeaderMalformed* | *BucketRegionError* | *IllegalLocationConstraint* | *'using the specified endpoint'*)
+      echo "$refused has the bucket in another region; check \`region\` and \`endpoint\`" ;;
+    *AccessControlListNotSupported*) echo "$refused takes no ACLs; set \`acl = bucket-owner-full-control\`" ;;
+    *QuotaExceeded* | *StorageFull*) echo "$refused is full; raise the bucket's quota, or free space" ;;
+    *AccessDenied*) echo "$refused denies access; allow the key to list the bucket and to get, put and delete its objects, and set \`no_check_bucket = true\`, and \`env_auth = true\` for a role" ;;
+    *Forbidden*) echo "$refused gives no reason; check \`provider\`, \`region\`, the keys and their permissions" ;;
+  esac
+}
+
+# Ends the script with the errors of the last rclone command, and their likely cause, or else with $1.
+fail_remote() {
+  cat "$work/errors" >&2
+  # The response to a HEAD request has no body, and so no reason. That to a listing has one.
+  ! grep -Eq 'Forbidden|[Ss]tatus ?[Cc]ode: (301|400)' "$work/errors" ||
+    rclone lsf "${remote%%:*}:" --s3-no-head-object --low-level-retries 1 >/dev/null 2>>"$work/errors" || :
+  cause=$(cause_of "$work/errors")
+  fail "${cause:-${1:-BUCKET_FAILED: a request to $remote has failed; check the endpoint and the network, and try again}}"
+}
+
+must() {
+  rclone "$@" 2>"$work/errors" || fail_remote
+}
+
 # Runs rclone, and treats a missing path (exit code 3) as empty.
 if_present() {
-  rclone "$@" 2>"$work/errors" || [ $? = 3 ] || fail "$(cat "$work/errors")"
+  rclone "$@" 2>"$work/errors" || [ $? = 3 ] || fail_remote
 }
 
 list_objects() {
@@ -48,11 +117,40 @@ is_stored() {
 # error ends the script, because an outage must not pass for damage.
 fetch() {
   : >"$2"
-  is_stored "$1" || return 1
-  ! rclone cat "$remote/$1" >"$2" 2>"$work/errors" || return 0
-  grep -Eq 'failed to authenticate decrypted block|not an encrypted file|too short to be encrypted|truncated block header|(object|directory) not found' "$work/errors" ||
-    fail "$(cat "$work/errors")
-BACKUP_UNREADABLE: cannot read $remote/$1; try again, or delete the object if the storage has lost it"
+  if ! is_stored "$1"; then
+    if_present lsf "$remote/$1" --files-only >"$work/found"
+    [ ! -s "$work/found" ] || fail "BACKUP_UNREADABLE: the listing of $remote lacks $1, which exists; try again"
+    return 1
+  fi
+  # Damage in transit does not repeat.
+  for _ in 1 2; do
+    if rclone cat "$remote/$1" >"$2" 2>"$work/errors"; then
+      ! grep -qxF "$(($(wc -c <"$2"))) $1" "$work/stored" || return 0
+      # On S3, an object that is gone reads as an empty directory.
+      if_present lsf "$remote/$1" --files-only >"$work/found"
+      [ -s "$work/found" ] || return 1
+      fail "BACKUP_UNREADABLE: $remote/$1 did not arrive with its listed size; try again"
+    fi
+    if grep -q 'unexpected EOF' "$work/errors"; then
+      fetch_encrypted "$1" "$2"
+      return
+    fi
+    grep -Eq 'failed to authenticate decrypted block|not an encrypted file|too short to be encrypted|truncated block header|(object|directory) not found' "$work/errors" ||
+      fail_remote "BACKUP_UNREADABLE: cannot read $remote/$1; try again, or delete the object if the storage has lost it"
+  done
+  return 1
+}
+
+# Like `fetch`, but transfers the object before it decrypts it. Older versions of rclone report a damaged last block as they do
+# a broken connection.
+fetch_encrypted() {
+  unreadable="BACKUP_UNREADABLE: cannot read $remote/$1; try again"
+  mkdir -p "$work/encrypted" || fail "$unreadable"
+  rclone cat "$remote/$1" --crypt-no-data-encryption >"$work/encrypted/object.bin" 2>"$work/errors" || fail_remote "$unreadable"
+  size=$(awk -v object="$1" '$2 == object { printf "%.0f", 32 + $1 + 16 * int(($1 + 65535) / 65536); exit }' "$work/stored")
+  [ "$(($(wc -c <"$work/encrypted/object.bin")))" = "$size" ] || fail "$unreadable"
+  ! rclone cat "${remote%%:*}:object" --crypt-remote "$work/encrypted" --crypt-filename-encryption off >"$2" 2>"$work/errors" || return 0
+  grep -Eq 'unexpected EOF|failed to authenticate' "$work/errors" || fail_remote "$unreadable"
   return 1
 }
 
@@ -75,7 +173,8 @@ survey() {
   [ -s "$work/damaged" ] || return 0
   # If names are not encrypted, a wrong password makes every object look damaged.
   for object in $(awk '$1 > 0' "$work/stored" | sort -n | awk 'NR <= 20 { print $2 }'); do
-    ! fetch "$object" "$work/object" || return 0
+    # With no_data_encryption set by mistake, an object arrives with its encryption header.
+    ! fetch "$object" "$work/object" || [ "$(head -c 6 "$work/object" | tr -d '\0')" = RCLONE ] || return 0
   done
   fail "BACKUP_WRONG_PASSWORD: cannot decrypt the objects in $remote; check the crypt remote's password and password2"
 }
@@ -85,15 +184,22 @@ lock() {
   flock -n 9 || fail "UPLOAD_LOCKED: cannot lock $directory/uploads; wait until the other upload or download has finished"
 }
 
+# Prints a line "SIZE MTIME FILE" for each file, with the time in nanoseconds since 1970. Leaves out the files of other systems.
 list_directory() {
-  rclone lsf "$directory" -R --files-only --format stp --separator ' ' --time-format unixnano \
-    --include '/manifest' --include '/log/*' --include '/tables-*/*' >"$work/unsorted"
+  TZ=UTC rclone lsl "$directory" --max-depth 2 --include '/manifest' --include '/log/[0-9]*' --include '/tables-*/[a-zA-Z]*' >"$work/listed"
+  awk 'NF == 4 && tolower($4) !~ /(thumbs\.db|desktop\.ini|identifier|\r)$/ {
+    split($2 "-" $3, t, "[-:.]")
+    year = t[1] - (t[2] + 0 < 3)
+    days = 365 * year + int(year / 4) - int(year / 100) + int(year / 400) + int((153 * ((t[2] + 9) % 12) + 2) / 5) + t[3] - 719469
+    printf "%s %.0f%s %s\n", $1, ((days * 24 + t[4]) * 60 + t[5]) * 60 + t[6], t[7], $4
+  }' "$work/listed" >"$work/unsorted"
   sort "$work/unsorted"
 }
 
 # Prints the CRC-32 of standard input in decimal, as the manifest has it.
 checksum() {
   sum=$(rclone hashsum crc32) || exit
+  echo "$sum" | grep -qvx '[0-9a-f]\{8\}  -' && exit 1
   echo $((0x${sum%% *}))
 }
 
@@ -174,10 +280,10 @@ upload() {
     # The damaged upload is now the previous one. A second upload, which needs no files, retires it.
     find_reusable
     publish
-    ! is_stored damaged || rclone deletefile "$remote/damaged"
+    ! is_stored damaged || must deletefile "$remote/damaged"
     echo "Uploaded $directory to $remote, and replaced the damaged or missing objects ($count)"
   elif [ -n "$parent" ] && cmp -s "$work/index" "$work/$parent/index"; then
-    is_stored "manifests/$parent" || { require_unchanged && rclone copyto "$work/manifest" "$remote/manifests/$parent"; }
+    is_stored "manifests/$parent" || { require_unchanged && must copyto "$work/manifest" "$remote/manifests/$parent"; }
     echo "$remote is up to date"
   else
     publish
@@ -226,13 +332,13 @@ publish() {
   done 3<"$work/suspects"
 
   grep -qx "$own" "$directory/uploads" || { echo "$own" >>"$directory/uploads" && sync "$directory/uploads"; }
-  [ ! -s "$work/changed" ] || rclone copy "$directory" "$remote/files/$own" --files-from "$work/changed"
+  [ ! -s "$work/changed" ] || must copy "$directory" "$remote/files/$own" --files-from "$work/changed"
   require_unchanged
   cp "$work/stored" "$work/earlier"
   list_uploads
   [ "$newest" = "$parent" ] || fail "UPLOAD_OTHER_BACKUP: another directory was uploaded to $remote during this upload"
-  rclone copyto "$work/index" "$remote/indexes/$own"
-  rclone copyto "$work/manifest" "$remote/manifests/$own"
+  must copyto "$work/index" "$remote/indexes/$own"
+  must copyto "$work/manifest" "$remote/manifests/$own"
   remove_unused
 }
 
@@ -249,7 +355,7 @@ remove_unused() {
 
 delete_objects() {
   cut -d ' ' -f 2 >"$work/unused"
-  [ ! -s "$work/unused" ] || rclone delete "$remote" --fast-list --files-from "$work/unused"
+  [ ! -s "$work/unused" ] || must delete "$remote" --fast-list --files-from "$work/unused"
 }
 
 # Fetches an intact copy of an upload's manifest, if there is one.
@@ -358,7 +464,11 @@ choose_upload() {
 
 require_backup() {
   survey
-  [ -n "$newest" ] || fail "BACKUP_NOT_FOUND: $remote contains no complete upload, or has another crypt password" 66
+  [ -z "$newest" ] || return 0
+  # rclone reports a missing bucket as a missing directory. Only the response tells them apart.
+  rclone lsf "$remote" --dump responses 2>&1 >/dev/null | grep -o NoSuchBucket >"$work/errors" || :
+  [ ! -s "$work/errors" ] || fail "$(cause_of "$work/errors")"
+  fail "BACKUP_NOT_FOUND: $remote contains no complete upload, or has another crypt password" 66
 }
 
 time_of() {
@@ -398,7 +508,7 @@ download() {
   report
   [ -n "$chosen" ] || fail_damaged "$loss"
   # With its original modification time, the manifest counts as unchanged in the next upload.
-  if [ -s "$work/damaged" ]; then cp "$work/$chosen/manifest" "$staging"; else rclone copyto "$remote/$indexed" "$staging/manifest"; fi
+  if [ -s "$work/damaged" ]; then cp "$work/$chosen/manifest" "$staging"; else must copyto "$remote/$indexed" "$staging/manifest"; fi
   while read -r file path; do
     [ -d "$directory/${file%/*}" ] || mkdir "$directory/${file%/*}"
     mv "$staging/$path" "$directory/$file"
@@ -440,7 +550,6 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 143' HUP INT TERM
 : >"$work/sums"
 
-rclone listremotes --type crypt >"$work/remotes"
-grep -qxF -e "${remote%%:*}:" "$work/remotes" ||
-  fail "UPLOAD_NOT_ENCRYPTED: ${remote%%:*} is not an rclone remote of type crypt; backups contain passwords"
+drop_variables
+require_rclone
 "$1"

@@ -52,6 +52,9 @@ The values under external have no effect without external.enabled=true.
 {{- if and ($v.backup).existingClaim (not $v.backup.enabled) }}
 backup.existingClaim has no effect without backup.enabled=true. No backups are taken.
 {{- end }}
+{{- if and ($v.backup).serviceAccountName (not $v.backup.enabled) }}
+backup.serviceAccountName has no effect without backup.enabled=true. No backups are taken.
+{{- end }}
 {{- $remote := ($v.backup).remote | default dict }}
 {{- if and $remote.path (not $v.backup.enabled) }}
 backup.remote has no effect without backup.enabled=true. No backups are taken.

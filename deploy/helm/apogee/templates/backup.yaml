@@ -15,6 +15,7 @@
 {{- with $remote.path }}{{ $_ := set $env "REMOTE" (trimSuffix "/" .) }}{{ end }}
 {{- $pod := include "apogee.scriptPod" (dict "root" . "script" "backup" "isEarly" false "env" $env "volumes" (dict "/backups" $volume)) }}
 {{- if $remote.path }}{{ $pod = include "apogee.withTransfers" (list . $pod) }}{{ end }}
+{{- with $backup.serviceAccountName }}{{ $pod = set (fromYaml $pod) "serviceAccountName" . | toYaml }}{{ end }}
 {{- $jobs := list (dict "name" "backup" "schedule" ($backup.schedule | default "*/15 * * * *") "retries" 1 "seconds" ($backup.timeoutSeconds | default 3600) "pod" $pod) }}
 {{- if and $remote.path $remote.checkSchedule }}
 {{- $jobs = append $jobs (dict "name" "check" "schedule" $remote.checkSchedule "retries" 0 "seconds" ($remote.checkTimeoutSeconds | default 86400) "pod" (include "apogee.checkPod" $pod)) }}
