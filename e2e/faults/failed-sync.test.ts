@@ -86,6 +86,7 @@ const failedCalls: readonly FailedCall[] = [
   { inject: 'fdatasync:error=EIO:when=1', flush: 'SYNC_FLUSH', logged: 'EIO: fdatasync' },
   { inject: 'fdatasync:error=EIO:when=7', flush: 'SYNC_FLUSH', logged: 'EIO: fdatasync' },
   { inject: 'fdatasync:error=EIO:when=2', flush: 'ASYNC_FLUSH', logged: 'EIO: fdatasync' },
+  { inject: 'fdatasync:error=EUCLEAN:when=2', flush: 'SYNC_FLUSH', logged: 'EUCLEAN: fdatasync' },
   { inject: 'pwrite64,pwritev:error=EIO:when=5', flush: 'SYNC_FLUSH', logged: 'EIO: write' },
   { inject: 'pwrite64,pwritev:error=EIO:when=9', flush: 'ASYNC_FLUSH', logged: 'EIO: write' },
 ]
@@ -94,12 +95,16 @@ const failedCalls: readonly FailedCall[] = [
  * With a thin device, a quota or NFS, a missing space can be noticed only by the sync. Linux then drops the written
  * pages.
  */
-async function waitForRoom(broker: FaultBroker, { running }: ApogeeProcess): Promise<void> {
+async function waitForRoom(
+  broker: FaultBroker,
+  { running }: ApogeeProcess,
+  errno: string,
+): Promise<void> {
   const history = new History()
   const load = new Load(history, new Prng(1), 0, new Map())
   await createTopic(broker.brokerAddr, topic, queues)
   await load.start(broker.brokerAddr)
-  const trace = await attachTrace(running.pid, 'fdatasync:error=ENOSPC:when=3')
+  const trace = await attachTrace(running.pid, `fdatasync:error=${errno}:when=3`)
   await until('space is back', FAILURE_MS_MAX, () => /"disk_space_back"/.test(broker.logText()))
   match(broker.logText(), /"disk_full"/)
   const startedMs = performance.now()
@@ -118,15 +123,16 @@ async function waitForRoom(broker: FaultBroker, { running }: ApogeeProcess): Pro
 describe('failed system calls', () => {
   before(requireTools)
 
-  test('a sync that finds no room is made up for, and nothing acknowledged is lost', async () => {
-    const folder = temporaryFolder('full-sync')
-    const broker = await FaultBroker.prepare(folder, { flushDiskType: 'SYNC_FLUSH' })
-    try {
-      await waitForRoom(broker, await broker.start())
-    } finally {
-      await broker.dispose()
-    }
-  })
+  for (const errno of ['ENOSPC', 'EDQUOT'])
+    test(`a sync that fails with ${errno} is repeated, and nothing acknowledged is lost`, async () => {
+      const folder = temporaryFolder('full-sync')
+      const broker = await FaultBroker.prepare(folder, { flushDiskType: 'SYNC_FLUSH' })
+      try {
+        await waitForRoom(broker, await broker.start(), errno)
+      } finally {
+        await broker.dispose()
+      }
+    })
 
   for (const failed of failedCalls) {
     const name = `${failed.flush}: after ${failed.inject} nothing is acknowledged and the broker ends`

@@ -173,6 +173,32 @@ async function refusedByRatio(): Promise<void> {
   }
 }
 
+async function usedUpQuota(): Promise<void> {
+  const volume = await LoopVolume.create('btrfs', 256)
+  const broker = await FaultBroker.prepare(volume.path, { flushDiskType: 'SYNC_FLUSH' })
+  const history = new History()
+  const sender = newSender(history, 0)
+  try {
+    await volume.setQuota(16)
+    const { running } = await broker.start()
+    await createTopic(broker.brokerAddr, topic, queues)
+    await sender.start(broker.brokerAddr)
+    await sender.waitForRefused(50, WAIT_MS)
+    ok(usedRatio(volume.path) < 0.5, 'the device has space')
+    await sender.waitForRefused(1500, WAIT_MS)
+    ok(running.running, 'the broker lives on')
+    await volume.setQuota(null)
+    await assertAccepted(sender, 500)
+    await sender.stop()
+    assertRefusedWithReason(sender)
+    await judge(broker, history, [sender])
+    equal((await running.stop()).code, 0)
+  } finally {
+    await broker.dispose()
+    await volume.dispose()
+  }
+}
+
 async function expiredFilesGo(): Promise<void> {
   const volume = await MemoryVolume.create(VOLUME_MIB)
   const broker = await FaultBroker.prepare(volume.path, { ...NO_RATIOS, fileReservedTime: 72 })
@@ -228,6 +254,8 @@ describe('a full disk', () => {
     'above diskSpaceWarningLevelRatio sends are refused before the device is full',
     refusedByRatio,
   )
+
+  test('a used-up quota refuses sends like a full disk', usedUpQuota)
 
   test('expired files go when an operator asks, and only these', expiredFilesGo)
 })

@@ -17,6 +17,15 @@ import { until } from '../harness/until.ts'
 
 export const fileSystems = ['ext4', 'xfs'] as const
 export type FileSystem = (typeof fileSystems)[number]
+/** btrfs has quotas, and exFAT ignores case. The power of these two cannot be cut. */
+type AnyFileSystem = FileSystem | 'btrfs' | 'exfat'
+
+const FORMAT_OPTIONS = {
+  ext4: ['-q', '-F', '-m', '0'],
+  xfs: ['-q', '-f'],
+  btrfs: ['-q', '-f'],
+  exfat: [],
+}
 
 const SHUTDOWN = join(import.meta.dirname, 'shutdown-file-system.pl')
 const PATH = `${process.env['PATH']}:/usr/sbin:/sbin`
@@ -59,16 +68,16 @@ interface PowerCut {
 /** A file system on a loop device over a sparse image. */
 export class LoopVolume {
   readonly path: string
-  readonly fileSystem: FileSystem
+  readonly fileSystem: AnyFileSystem
   private readonly image: string
 
-  private constructor(fileSystem: FileSystem, image: string, path: string) {
+  private constructor(fileSystem: AnyFileSystem, image: string, path: string) {
     this.fileSystem = fileSystem
     this.image = image
     this.path = path
   }
 
-  static async create(fileSystem: FileSystem, sizeMiB: number): Promise<LoopVolume> {
+  static async create(fileSystem: AnyFileSystem, sizeMiB: number): Promise<LoopVolume> {
     const image = join(temporaryFolder('image'), `${fileSystem}.img`)
     const volume = new LoopVolume(fileSystem, image, mountPoint())
     writeFileSync(image, '')
@@ -76,6 +85,12 @@ export class LoopVolume {
     await volume.format()
     await volume.mount()
     return volume
+  }
+
+  /** Limits a btrfs volume to this many MiB, or removes the limit. */
+  async setQuota(sizeMiB: number | null): Promise<void> {
+    await run('btrfs', ['quota', 'enable', this.path])
+    await run('btrfs', ['qgroup', 'limit', sizeMiB === null ? 'none' : `${sizeMiB}M`, this.path])
   }
 
   /** Stalls all writes during `work`. The shell thaws the volume even if this process is killed. */
@@ -150,12 +165,12 @@ export class LoopVolume {
   }
 
   private async format(): Promise<void> {
-    const args = this.fileSystem === 'ext4' ? ['-q', '-F', '-m', '0'] : ['-q', '-f']
-    await run(`mkfs.${this.fileSystem}`, [...args, this.image])
+    await run(`mkfs.${this.fileSystem}`, [...FORMAT_OPTIONS[this.fileSystem], this.image])
   }
 
   private async mount(): Promise<void> {
-    await run('mount', ['-o', 'loop', this.image, this.path])
+    const type = this.fileSystem === 'exfat' ? 'exfat-fuse' : this.fileSystem
+    await run('mount', ['-t', type, '-o', 'loop', this.image, this.path])
     mounted.add(this.path)
   }
 }

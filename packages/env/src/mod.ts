@@ -1,9 +1,11 @@
 export { applyNow } from './apply-now.ts'
 export { discardSocket, NO_EVENTS } from './discard-socket.ts'
+export { type DiskErrorKind, diskErrorKind, errnoName, isDiskBroken, isNoSpace } from './errno.ts'
 export { DiskFailure, diskFailure } from './failures.ts'
 export { coversPages, type FileRange, sharesPage } from './file-range.ts'
 export { ForwardingSocket } from './forwarding-socket.ts'
 export { IdleCache } from './idle-cache.ts'
+export { NamePlaces } from './name-places.ts'
 export type {
   Clock,
   ConnectOptions,

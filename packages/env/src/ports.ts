@@ -33,7 +33,7 @@ export interface Random {
 
 export type Done = (error: DiskError | null) => void
 
-/** A failed disk call. `code` is the errno name: EIO, ENOSPC, ENOENT, … */
+/** A failed disk call. `code` is the errno name: EIO, ENOSPC, ENOENT, … `diskErrorKind` classifies it. */
 export interface DiskError extends Error {
   readonly code: string
 }
@@ -52,7 +52,10 @@ export interface Disk {
    */
   open(path: string, options?: OpenOptions): DiskFile
   exists(path: string): boolean
-  /** Lists the names in a folder, sorted. Empty when the folder does not exist. */
+  /**
+   * Lists the names in a folder, sorted, without those that other systems leave there (`isForeignName`). Empty when the
+   * folder does not exist.
+   */
   list(folder: string): string[]
   /** Returns the size in bytes, the bytes allocated on the device and the time of the last change; `null` when missing. */
   stat(
@@ -60,7 +63,7 @@ export interface Disk {
   ): { size: number; allocated: number; modifiedMs: number; isFolder: boolean } | null
   makeFolder(folder: string): void
   rename(from: string, to: string): void
-  /** Removes a file or an empty folder. Does nothing when the path is missing. */
+  /** Removes a file, or a folder in which `list` finds nothing. Does nothing when the path is missing. */
   remove(path: string): void
   syncDirectory(folder: string): void
   /**

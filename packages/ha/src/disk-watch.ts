@@ -1,5 +1,5 @@
 import type { Logger } from '@apogee/base'
-import type { Done, Env, Timer } from '@apogee/env'
+import { type Done, type Env, isDiskBroken, isNoSpace, type Timer } from '@apogee/env'
 import type { LogReplication } from '@apogee/store'
 
 const CHECK_MS = 1000
@@ -23,11 +23,9 @@ const FAILING: DiskProblem = { code: 'REPLICA_DISK_FAILING', message: 'its disk 
 export const DISK_FULL: DiskProblem = { code: 'REPLICA_DISK_FULL', message: 'its disk is full' }
 
 /** Other errors, such as too many open files, say nothing about the disk. */
-const PROBLEM_OF_ERROR: Readonly<Record<string, DiskProblem>> = {
-  ENOSPC: DISK_FULL,
-  EDQUOT: DISK_FULL,
-  EIO: FAILING,
-  EROFS: FAILING,
+function problemOf(error: unknown): DiskProblem | null {
+  if (isNoSpace(error)) return DISK_FULL
+  return isDiskBroken(error) ? FAILING : null
 }
 
 type Watermarks = Pick<LogReplication, 'appended' | 'flushed' | 'stored'>
@@ -96,7 +94,7 @@ export class DiskWatch {
       // Overwriting a file succeeds on a full disk.
       this.failure = this.deps.env.disk.space(this.path).free < FREE_BYTES_MIN ? DISK_FULL : null
     } catch (err) {
-      this.failure = PROBLEM_OF_ERROR[(err as { code: string }).code] ?? null
+      this.failure = problemOf(err)
       this.deps.log.debug({ event: 'disk_probe_failed', err }, 'The disk probe has failed')
     }
   }

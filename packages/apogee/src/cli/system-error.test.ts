@@ -28,6 +28,8 @@ test('ordinary errors of the system have a code and a hint, and the others are b
     EISDIR: 'FILE_WRONG_TYPE',
     ENOENT: 'FILE_NOT_FOUND',
     EROFS: 'DISK_READ_ONLY',
+    ESTALE: 'DISK_UNREACHABLE',
+    EUCLEAN: 'DISK_FAILED',
     ENOSPC: 'DISK_FULL',
     EMFILE: 'TOO_MANY_OPEN_FILES',
     EBADF: 'INTERNAL',

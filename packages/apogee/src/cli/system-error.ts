@@ -1,7 +1,9 @@
 // Explains the errors of system calls that ordinary mistakes cause: a wrong owner, a wrong path, a full disk, a port
 // that needs privileges. They are no bugs, so they get a stable code and a hint instead of a stack.
+
 import { accessSync, constants, readFileSync, type Stats, statfsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { type DiskErrorKind, diskErrorKind, errnoName } from '@apogee/env'
 
 export interface SystemProblem {
   readonly code: string
@@ -12,6 +14,7 @@ export interface SystemProblem {
 
 interface SystemError {
   readonly code?: unknown
+  readonly errno?: unknown
   readonly cause?: unknown
   readonly path?: unknown
   /** Node names the failed call in `syscall`, and a DiskError in `call`. */
@@ -43,8 +46,6 @@ const openFiles = fixed(
   'raise the limit with ulimit -n, or with LimitNOFILE in systemd',
 )
 const BY_ERRNO: Readonly<Record<string, Explain>> = {
-  EACCES: denied,
-  EPERM: denied,
   EEXIST: noFolder,
   ENOTDIR: noFolder,
   EISDIR: fixed(
@@ -63,25 +64,32 @@ const BY_ERRNO: Readonly<Record<string, Explain>> = {
     'check the links in the path',
   ),
   ENAMETOOLONG: fixed('FILE_PATH_INVALID', 'the path is too long', 'specify a shorter path'),
-  EROFS: fixed(
-    'DISK_READ_ONLY',
-    'the file system is read-only',
-    'mount it read-write, or use a directory on another file system',
-  ),
-  ENOSPC: diskFull,
-  EDQUOT: diskFull,
   EFBIG: fixed(
     'FILE_TOO_LARGE',
     'the file exceeds the file size limit',
     'raise it with ulimit -f, or with LimitFSIZE in systemd',
   ),
-  EIO: fixed(
+  EMFILE: openFiles,
+  ENFILE: openFiles,
+}
+const BY_KIND: Readonly<Partial<Record<DiskErrorKind, Explain>>> = {
+  denied,
+  full: diskFull,
+  'read-only': fixed(
+    'DISK_READ_ONLY',
+    'the file system is read-only',
+    'mount it read-write, or use a directory on another file system',
+  ),
+  failing: fixed(
     'DISK_FAILED',
     'the disk reported an I/O error',
     'see the kernel log (dmesg) for details',
   ),
-  EMFILE: openFiles,
-  ENFILE: openFiles,
+  unreachable: fixed(
+    'DISK_UNREACHABLE',
+    'the file system has lost its server or device',
+    'check the file server and the mount, and see the kernel log (dmesg)',
+  ),
 }
 const NOT_OWN_ADDRESS =
   '--host (bindAddress) and --http-host must be an address of this machine, or 0.0.0.0; use brokerIP1 for the address advertised to clients'
@@ -104,11 +112,16 @@ function fixed(code: string, reason: string, hint: string): Explain {
 
 /** Explains an error of a system call. Returns null for other errors, and for those that only a bug causes. */
 export function systemProblem(error: unknown): SystemProblem | null {
-  const { call, code, path, syscall } = (error ?? {}) as SystemError
+  const { call, code, errno, path, syscall } = (error ?? {}) as SystemError
   const failed = call ?? syscall
   if (typeof code !== 'string' || typeof failed !== 'string') return null
   const isVague = VAGUE.has(`${code} ${failed}`)
-  const explain = BY_ERRNO[(isVague ? whyNotWritable(String(path)) : null) ?? code]
+  const name =
+    (isVague ? whyNotWritable(String(path)) : null) ?? errnoName(code, errno, process.platform)
+  const kind = diskErrorKind({ code: name })
+  // Sockets fail with the same codes as a file system that has lost its server.
+  if (kind === 'unreachable' && (typeof path !== 'string' || failed === 'connect')) return null
+  const explain = BY_ERRNO[name] ?? BY_KIND[kind]
   if (explain === undefined) return null
   // These two explanations are about a file, but sockets and signals fail with the same codes.
   if (typeof path !== 'string' && (explain === denied || explain === noFolder)) return null

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { type Clock, type Disk, type DiskError, sleep } from '@apogee/env'
+import { type Clock, type Disk, type DiskError, isNoSpace, sleep } from '@apogee/env'
 import type { BackupOffer } from '@apogee/protocol'
 import { prepareFolders, removeTree } from '@apogee/store'
 import { apacheSnapshot } from './apache/apache-snapshot.ts'
@@ -187,7 +187,7 @@ class BackupRun {
     if (lost > 0) this.warnings.push(`restore points removed because of missing files: ${lost}`)
     const kept = [...pointsOf(manifest), current]
     await saveManifest(disk, folder, 'manifest', manifest).catch((error: DiskError) => {
-      if (error.code !== 'ENOSPC' && error.code !== 'EDQUOT') throw error
+      if (!isNoSpace(error)) throw error
       removeUnused(disk, folder, kept)
       return saveManifest(disk, folder, 'manifest', manifest)
     })

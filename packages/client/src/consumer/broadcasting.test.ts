@@ -1,6 +1,8 @@
 import { deepEqual, equal, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { Prng } from '@apogee/base'
 import type { Env } from '@apogee/env'
+import { SimDisk } from '@apogee/env/sim'
 import { ErrorCode } from '../api/errors.ts'
 import { encodeLocalOffsets } from '../core/offset-table.ts'
 import { clientHost } from '../testing/client-world.ts'
@@ -20,8 +22,8 @@ class Member {
   }
 
   /** With the options that a program has that says no more than it must. */
-  static async start(world: ConsumerWorld, env: Env): Promise<Member> {
-    const options = { group: 'B', model: 'broadcasting', subscriptions: { T: '*' } } as const
+  static async start(world: ConsumerWorld, env: Env, group = 'B'): Promise<Member> {
+    const options = { group, model: 'broadcasting', subscriptions: { T: '*' } } as const
     const consumer = await world.settle(startConsumer(world.clientIn(env, 1), options))
     const member = new Member(consumer)
     await world.settle(consumer.run((message) => void member.seen.push(message.body.toString())))
@@ -105,4 +107,25 @@ test('a member that could not be made leaves its folder to the next one', async 
     code: ErrorCode.INVALID_ARGUMENT,
   })
   equal(client.offsetFolders.size, 0)
+})
+
+test('groups whose names differ only in case keep separate offsets on a disk that ignores case', async () => {
+  const world = await worldOf(SEED + 4)
+  const own = world.clientEnv(1)
+  const disk = new SimDisk({ clock: own.clock, prng: new Prng(SEED), ignoresCase: true })
+  const env = { ...own, disk }
+  disk.makeFolder('/home')
+  const stopped = await Member.start(world, env, 'b')
+  const running = await Member.start(world, env, 'B')
+  await world.send('T', ['a'])
+  await world.until(() => stopped.seen.includes('a'))
+  await world.settle(stopped.close())
+  await world.send('T', ['b'])
+  await world.until(() => running.seen.includes('b'))
+  await world.settle(running.close())
+  await world.send('T', ['c'])
+  const again = await Member.start(world, env, 'b')
+  await world.until(() => again.seen.includes('c'))
+  deepEqual(again.seen, ['b', 'c'])
+  equal([...disk.contents().keys()].filter((path) => path.endsWith('offsets.json')).length, 2)
 })

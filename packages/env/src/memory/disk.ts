@@ -1,5 +1,6 @@
 import { applyNow } from '../apply-now.ts'
 import { DiskFailure, diskFailure } from '../failures.ts'
+import { listedNames } from '../foreign-names.ts'
 import type { Clock, Disk, DiskChange, DiskFile, DiskPiece, Done, OpenOptions } from '../ports.ts'
 import { MemoryDiskFile } from './disk-file.ts'
 import {
@@ -58,7 +59,7 @@ export class MemoryDisk implements Disk {
     const node = findNode(this.root, namesOf(folder))
     if (node === undefined) return []
     if (!(node instanceof MemoryFolder)) throw new DiskFailure('ENOTDIR', 'readdir', folder)
-    return [...node.children.keys()].sort()
+    return listedNames(node.children.keys())
   }
 
   stat(
@@ -98,11 +99,11 @@ export class MemoryDisk implements Disk {
     const node = findNode(this.root, names)
     if (node === undefined) return
     if (node === 'blocked') throw new DiskFailure('ENOTDIR', 'remove', path)
-    if (node instanceof MemoryFolder && node.children.size > 0) {
+    if (node instanceof MemoryFolder && this.list(path).length > 0) {
       throw new DiskFailure('ENOTEMPTY', 'remove', path)
     }
     this.parentOf('remove', path, names).children.delete(names.at(-1)!)
-    if (node instanceof MemoryInode) node.release()
+    releaseAll(node)
   }
 
   syncDirectory(folder: string): void {
@@ -225,4 +226,9 @@ function checkReplace(moved: MemoryNode, replaced: MemoryNode, to: string): void
     if (moved instanceof MemoryInode) throw new DiskFailure('EISDIR', 'rename', to)
     if (replaced.children.size > 0) throw new DiskFailure('ENOTEMPTY', 'rename', to)
   } else if (moved instanceof MemoryFolder) throw new DiskFailure('ENOTDIR', 'rename', to)
+}
+
+function releaseAll(node: MemoryFolder | MemoryInode): void {
+  if (node instanceof MemoryInode) node.release()
+  else for (const child of node.children.values()) releaseAll(child)
 }

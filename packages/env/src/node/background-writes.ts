@@ -1,7 +1,9 @@
-import { type FileHandle, open, rename, rmdir, unlink } from 'node:fs/promises'
-import { DiskFailure, diskFailure, errorField } from '../failures.ts'
+import { type FileHandle, open, rename, unlink } from 'node:fs/promises'
+import { DiskFailure, errorField } from '../failures.ts'
 import type { DiskChange, DiskReplacement, Done } from '../ports.ts'
 import { isErrno, openOrCreate } from './open-file.ts'
+import { removeFolder } from './remove-folder.ts'
+import { systemFailure } from './system-failure.ts'
 
 let last: Promise<unknown> = Promise.resolve()
 
@@ -28,7 +30,7 @@ export async function applyChanges(
       const call = errorField(error, 'syscall')
       setImmediate(
         done,
-        diskFailure(error, typeof call === 'string' ? call : change.kind, change.path),
+        systemFailure(error, typeof call === 'string' ? call : change.kind, change.path),
       )
       return
     }
@@ -55,7 +57,7 @@ async function perform(change: DiskChange): Promise<void> {
   else if (change.kind === 'replace') await replace(change)
   else if (change.kind === 'remove') {
     await unlink(path).catch(async (error: unknown) => {
-      if (isErrno(error, 'EISDIR') || isErrno(error, 'EPERM')) await rmdir(path)
+      if (isErrno(error, 'EISDIR') || isErrno(error, 'EPERM')) await removeFolder(path)
       else if (!isErrno(error, 'ENOENT')) throw error
     })
   } else if (process.platform !== 'win32') {

@@ -11,9 +11,10 @@ import {
   writeSync,
   writev,
 } from 'node:fs'
-import { DiskFailure, diskFailure } from '../failures.ts'
+import { DiskFailure } from '../failures.ts'
 import type { DiskError, DiskFile, Done, ReadLane } from '../ports.ts'
 import { readThreads, type ThreadRead } from './read-threads.ts'
+import { systemFailure } from './system-failure.ts'
 import { WritePolling } from './write-polling.ts'
 
 /**
@@ -127,7 +128,7 @@ export class NodeDiskFile implements DiskFile {
     fdatasync(this.fd, (error) => {
       if (this.zerosMax > 0) this.polling.ended(performance.now())
       this.returned()
-      done(error === null ? null : diskFailure(error, 'fdatasync', this.path))
+      done(error === null ? null : systemFailure(error, 'fdatasync', this.path))
     })
   }
 
@@ -158,7 +159,7 @@ export class NodeDiskFile implements DiskFile {
     const ended: ThreadRead['done'] = (error, count) => {
       if (error !== null) {
         this.returned()
-        done(diskFailure(error, 'read', this.path), total)
+        done(systemFailure(error, 'read', this.path), total)
       } else if (count === 0 || total + count === length) {
         this.returned()
         done(null, total + count)
@@ -210,7 +211,7 @@ export class NodeDiskFile implements DiskFile {
   private written(error: NodeJS.ErrnoException | null, count: number, done: Done): void {
     this.polling.ended(performance.now())
     this.returned()
-    if (error !== null) done(diskFailure(error, 'write', this.path))
+    if (error !== null) done(systemFailure(error, 'write', this.path))
     else if (count === 0) done(new DiskFailure('EIO', 'write', this.path))
     else done(null)
   }
@@ -229,7 +230,7 @@ export class NodeDiskFile implements DiskFile {
     try {
       return run()
     } catch (error) {
-      throw diskFailure(error, call, this.path)
+      throw systemFailure(error, call, this.path)
     }
   }
 

@@ -1,9 +1,10 @@
 import { existsSync, lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
-import { DiskFailure, diskFailure, errorField } from '../failures.ts'
+import { DiskFailure, errorField } from '../failures.ts'
 import type { DiskLock } from '../ports.ts'
 import { inheritAccess, isErrno } from './open-file.ts'
+import { systemFailure } from './system-failure.ts'
 
 /** SQLITE_BUSY: another connection holds the lock. */
 const SQLITE_BUSY = 5
@@ -82,7 +83,7 @@ function takeDatabase(owner: string): DatabaseSync | null {
       if (errcode === SQLITE_BUSY) return null
       throw new DiskFailure('EIO', 'lock', owner, { cause: error })
     }
-    throw diskFailure(error, 'lock', owner)
+    throw systemFailure(error, 'lock', owner)
   }
 }
 

@@ -7,14 +7,13 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
-  rmdirSync,
   statfsSync,
   statSync,
   unlinkSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { ApogeeError } from '@apogee/base'
-import { diskFailure } from '../failures.ts'
+import { listedNames } from '../foreign-names.ts'
 import type {
   Disk,
   DiskChange,
@@ -28,6 +27,8 @@ import { applyChanges } from './background-writes.ts'
 import { NodeDiskFile } from './disk-file.ts'
 import { takeLock } from './disk-lock.ts'
 import { isErrno, makeFolders, openFile } from './open-file.ts'
+import { removeFolderNow } from './remove-folder.ts'
+import { systemFailure } from './system-failure.ts'
 import { ManyWriter, type WriteManyOptions } from './write-many.ts'
 import { syncFolderNow } from './write-pieces.ts'
 
@@ -67,10 +68,10 @@ export class NodeDisk implements Disk {
 
   list(folder: string): string[] {
     try {
-      return readdirSync(folder).sort()
+      return listedNames(readdirSync(folder))
     } catch (error) {
       if (isErrno(error, 'ENOENT')) return []
-      throw diskFailure(error, 'readdir', folder)
+      throw systemFailure(error, 'readdir', folder)
     }
   }
 
@@ -105,7 +106,7 @@ export class NodeDisk implements Disk {
         if (isErrno(error, 'ENOENT')) return
         // For a folder, unlink fails with EISDIR on Linux, and with EPERM in POSIX and on macOS.
         if (!isErrno(error, 'EISDIR') && !isErrno(error, 'EPERM')) throw error
-        rmdirSync(path)
+        removeFolderNow(path)
       }
     })
   }
@@ -190,7 +191,7 @@ function attempt<T>(call: string, path: string, run: () => T): T {
   try {
     return run()
   } catch (error) {
-    throw diskFailure(error, call, path)
+    throw systemFailure(error, call, path)
   }
 }
 

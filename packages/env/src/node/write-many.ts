@@ -1,11 +1,12 @@
 import type { Worker } from 'node:worker_threads'
 import { RingQueue } from '@apogee/base'
-import { DiskFailure, diskFailure } from '../failures.ts'
+import { DiskFailure } from '../failures.ts'
 import type { DiskPiece, Done } from '../ports.ts'
 import { inBackground, writeWhole } from './background-writes.ts'
 import type { FolderTrip, Trip, TripResult } from './disk-worker.ts'
 import { openOrCreate } from './open-file.ts'
 import { startDiskWorker } from './start-disk-worker.ts'
+import { systemFailure } from './system-failure.ts'
 
 export interface WriteManyOptions {
   /** Calls with at most this many pieces do not use the worker thread. Default 16. */
@@ -163,7 +164,7 @@ function writeFew(
       try {
         await inBackground(() => writePiece(piece, sync))
       } catch (error) {
-        return diskFailure(error, 'writeMany', piece.path)
+        return systemFailure(error, 'writeMany', piece.path)
       }
     }
     return null

@@ -8,9 +8,10 @@ import {
   openSync,
   writeSync,
 } from 'node:fs'
-import { DiskFailure, diskFailure } from '../failures.ts'
+import { DiskFailure } from '../failures.ts'
 import type { DiskPiece } from '../ports.ts'
 import { openFile } from './open-file.ts'
+import { systemFailure } from './system-failure.ts'
 
 /**
  * Writes the pieces in order, in this thread. Consecutive pieces of the same file share one open and one sync. Throws the
@@ -30,7 +31,7 @@ export function syncFolderNow(folder: string): void {
     fd = openSync(folder, constants.O_RDONLY | (constants.O_DIRECTORY ?? 0))
     fsyncSync(fd)
   } catch (error) {
-    throw diskFailure(error, 'fsync', folder)
+    throw systemFailure(error, 'fsync', folder)
   } finally {
     if (fd !== -1) closeSync(fd)
   }
@@ -59,7 +60,7 @@ function writeRun(pieces: readonly DiskPiece[], start: number, sync: boolean): n
     if (sync) fdatasyncSync(fd)
     return index
   } catch (error) {
-    throw diskFailure(error, call, path)
+    throw systemFailure(error, call, path)
   } finally {
     if (fd !== -1) closeSync(fd)
   }

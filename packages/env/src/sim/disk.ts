@@ -1,6 +1,7 @@
 import type { Prng } from '@apogee/base'
 import { applyNow } from '../apply-now.ts'
 import { DiskFailure, diskFailure } from '../failures.ts'
+import { listedNames } from '../foreign-names.ts'
 import type { Clock, Disk, DiskChange, DiskFile, DiskPiece, Done, OpenOptions } from '../ports.ts'
 import { SimClock } from './clock.ts'
 import { type CrashChoice, crashVariant } from './crash.ts'
@@ -20,6 +21,8 @@ export interface SimDiskOptions {
   /** Bytes. Default 1 TiB. */
   capacity?: number
   latency?: Partial<DiskLatency>
+  /** Whether names that differ only in case are the same file, which keeps its first spelling, as on a Mac. */
+  ignoresCase?: boolean
 }
 
 const LATENCY: DiskLatency = {
@@ -63,7 +66,7 @@ export class SimDisk implements Disk {
   }
 
   open(path: string, options: OpenOptions = {}): DiskFile {
-    const name = normalPath(path)
+    const name = this.nameOf(path)
     const call = this.engine.callNow('open', name)
     let node = this.engine.state.find(name)
     if (node instanceof Folder) throw new DiskFailure('EISDIR', 'open', name)
@@ -81,23 +84,23 @@ export class SimDisk implements Disk {
 
   exists(path: string): boolean {
     this.engine.checkOn('exists', path)
-    return this.engine.state.find(normalPath(path)) !== undefined
+    return this.engine.state.find(this.nameOf(path)) !== undefined
   }
 
   list(folder: string): string[] {
-    const name = normalPath(folder)
+    const name = this.nameOf(folder)
     this.engine.callNow('list', name)
     const node = this.engine.state.find(name)
     if (node === undefined) return this.nothing('list', name, [])
     if (node instanceof Inode) throw new DiskFailure('ENOTDIR', 'list', name)
-    return [...node.children.keys()].sort()
+    return listedNames(node.children.keys())
   }
 
   stat(
     path: string,
   ): { size: number; allocated: number; modifiedMs: number; isFolder: boolean } | null {
     this.engine.checkOn('stat', path)
-    const node = this.engine.state.find(normalPath(path))
+    const node = this.engine.state.find(this.nameOf(path))
     if (node === undefined) return null
     if (node instanceof Folder) return { size: 4096, allocated: 0, modifiedMs: 0, isFolder: true }
     const { size, allocated, modifiedMs } = node
@@ -105,14 +108,14 @@ export class SimDisk implements Disk {
   }
 
   makeFolder(folder: string): void {
-    const name = normalPath(folder)
+    const name = this.nameOf(folder)
     const call = this.engine.callNow('makeFolder', name)
     this.makeFolders('makeFolder', name, name)
     this.engine.finish(call)
   }
 
   rename(from: string, to: string): void {
-    const [source, target] = [normalPath(from), normalPath(to)]
+    const [source, target] = [this.nameOf(from), this.nameOf(to)]
     const call = this.engine.callNow('rename', source)
     this.checkParent('rename', source)
     this.checkParent('rename', target)
@@ -126,19 +129,19 @@ export class SimDisk implements Disk {
   }
 
   remove(path: string): void {
-    const name = normalPath(path)
+    const name = this.nameOf(path)
     const call = this.engine.callNow('remove', name)
     const node = this.engine.state.find(name)
     if (node === undefined) return this.nothing('remove', name, undefined)
-    if (node instanceof Folder && node.children.size > 0) {
+    if (node instanceof Folder && listedNames(node.children.keys()).length > 0) {
       throw new DiskFailure('ENOTEMPTY', 'remove', name)
     }
-    this.engine.state.remove(name)
+    this.removeAll(name)
     this.engine.finish(call)
   }
 
   syncDirectory(folder: string): void {
-    const name = normalPath(folder)
+    const name = this.nameOf(folder)
     const call = this.engine.callNow('syncDirectory', name)
     const node = this.engine.state.find(name)
     if (node === undefined) throw this.missing('syncDirectory', name)
@@ -201,7 +204,7 @@ export class SimDisk implements Disk {
   }
 
   lock(path: string): { release(): void } | null {
-    const name = normalPath(path)
+    const name = this.nameOf(path)
     if (this.locks.has(name)) return null
     const file = this.open(name, { create: true })
     try {
@@ -251,13 +254,13 @@ export class SimDisk implements Disk {
 
   /** Flips the bits of `mask` in one byte. The change is durable and no call reports it. */
   corrupt(path: string, position: number, mask: number): void {
-    const node = this.engine.state.find(normalPath(path))
+    const node = this.engine.state.find(this.nameOf(path))
     if (node instanceof Inode) node.corrupt(position, mask)
   }
 
   /** Replaces the content of a file in place, as a faulty device does: durably, and without a new modification time. */
   overwrite(path: string, bytes: Uint8Array): void {
-    const name = normalPath(path)
+    const name = this.nameOf(path)
     const node = this.engine.state.find(name)
     if (!(node instanceof Inode)) throw this.missing('overwrite', name)
     node.setSize(bytes.length)
@@ -315,6 +318,26 @@ export class SimDisk implements Disk {
       images.push(crashDisk(state, inFlight, choice, options))
     }
     return images
+  }
+
+  /** Returns the canonical form of a path, in the spelling of the names that exist. */
+  private nameOf(path: string): string {
+    const normal = normalPath(path)
+    if (this.options.ignoresCase !== true) return normal
+    let spelled = ''
+    for (const name of normal.slice(1).split('/')) {
+      const folder = this.engine.state.find(spelled || '/')
+      const names = folder instanceof Folder ? [...folder.children.keys()] : []
+      spelled += `/${names.find((one) => one.toLowerCase() === name.toLowerCase()) ?? name}`
+    }
+    return spelled
+  }
+
+  private removeAll(name: string): void {
+    const node = this.engine.state.find(name)
+    if (node instanceof Folder)
+      for (const child of node.children.keys()) this.removeAll(`${name}/${child}`)
+    this.engine.state.remove(name)
   }
 
   private create(name: string): Inode {

@@ -1,5 +1,5 @@
 import { assert, type Backoff, type Logger } from '@apogee/base'
-import type { DiskError, Env } from '@apogee/env'
+import { type DiskError, type Env, isDiskBroken } from '@apogee/env'
 import type {
   Addresses,
   Members,
@@ -436,7 +436,8 @@ export class RaftNode implements NodeHost {
       'The commit log could not be read for another member, which falls behind until the read succeeds',
     )
     // With ENOENT, retention has deleted the file just now.
-    if (error.code !== 'ENOENT' && isBadPlace(error)) this.fitness.readFailed(this.nowMs)
+    if (isDiskBroken(error) || (error.code !== 'ENOENT' && isBadPlace(error)))
+      this.fitness.readFailed(this.nowMs)
   }
 
   private get nowMs(): number {

@@ -3,6 +3,7 @@ import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
 import { readCheckedRanges } from '../commit-log/checked-ranges.ts'
 import { UNIT_SIZE } from '../consume-queue/layout.ts'
 import type { SumsTable } from '../consume-queue/sums-table.ts'
+import { topicDisk } from '../consume-queue/topic-disk.ts'
 import { messageStoreDefaults } from '../options.ts'
 import {
   damagedFiles,
@@ -68,7 +69,7 @@ export interface StoreCheckResult {
  * STORE_CONFIG_MISMATCH, a DiskError or the reason of the signal.
  */
 export async function checkStore(job: StoreCheckJob): Promise<StoreCheckResult> {
-  const disk = readOnlyDisk(job.disk)
+  const disk = topicDisk(readOnlyDisk(job.disk), job.root)
   checkRestoreEnded(disk, job.root)
   const facts = factsOf({ ...job, disk })
   const log = openLog(disk, facts)

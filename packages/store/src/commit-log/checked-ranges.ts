@@ -1,4 +1,4 @@
-import type { Disk, DiskError, Done } from '@apogee/env'
+import { type Disk, type Done, diskErrorKind } from '@apogee/env'
 import {
   endsWithTrailer,
   PROPERTIES_MAX_SIZE,
@@ -201,7 +201,7 @@ export class CheckedRanges {
     try {
       return this.file.load()
     } catch (error) {
-      if ((error as DiskError).code === 'EIO') return null
+      if (diskErrorKind(error) === 'failing') return null
       throw error
     }
   }

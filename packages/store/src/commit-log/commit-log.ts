@@ -1,5 +1,5 @@
 import { ApogeeError, assert } from '@apogee/base'
-import type { DiskError, DiskFile } from '@apogee/env'
+import { type DiskError, type DiskFile, isNoSpace } from '@apogee/env'
 import { MessageSysFlag, PROPERTIES_MAX_SIZE, RECORD_BLANK_MIN_SIZE } from '@apogee/protocol'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { AckGate } from './ack-gate.ts'
@@ -21,7 +21,7 @@ import {
   ROOM_FLOOR,
   ROOM_MESSAGES,
 } from './commit-log-options.ts'
-import { eraseRefused, FullDevice, isNoSpace, writeAgain } from './full-device.ts'
+import { eraseRefused, FullDevice, writeAgain } from './full-device.ts'
 import {
   draftSize,
   dropOldTrailers,

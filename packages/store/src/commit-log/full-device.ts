@@ -8,6 +8,8 @@ const PROBE_MS = 200
  * failing while the device itself has free space.
  */
 const SYNC_AGAIN_MAX_MS = 5000
+/** While the device becomes full again within this time, the pause before the next write doubles, up to the same time. */
+const RELAPSE_MS = 3000
 /** A small device counts as usable when this share of it is free, since it may never have `resumeBytes`. */
 const RESUME_SHARE_MAX = 0.1
 
@@ -33,6 +35,8 @@ export class FullDevice {
   private readonly deps: FullDeviceDeps
   /** Pause before the next attempt to sync, ms; 0 when no sync has failed. */
   private syncAgainMs = 0
+  private pauseMs = PROBE_MS
+  private resumedMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: FullDeviceDeps) {
     this.deps = deps
@@ -47,7 +51,10 @@ export class FullDevice {
     if (this.isFull) return
     this.isFull = true
     this.deps.told(true)
-    this.deps.clock.after(PROBE_MS, this.probe)
+    // Under a quota the device seems to have space, so only a refused write shows that it is still full.
+    const isRelapse = this.deps.clock.monotonicMs() - this.resumedMs < RELAPSE_MS && this.hasSpace()
+    this.pauseMs = isRelapse ? Math.min(RELAPSE_MS, this.pauseMs * 2) : PROBE_MS
+    this.deps.clock.after(this.pauseMs, this.probe)
   }
 
   syncFailed(): void {
@@ -71,6 +78,7 @@ export class FullDevice {
     }
     if (this.isUnsynced) return syncAgain()
     this.isFull = false
+    this.resumedMs = clock.monotonicMs()
     told(false)
   }
 
@@ -84,10 +92,6 @@ export class FullDevice {
       return false
     }
   }
-}
-
-export function isNoSpace({ code }: DiskError): boolean {
-  return code === 'ENOSPC' || code === 'EDQUOT'
 }
 
 /**

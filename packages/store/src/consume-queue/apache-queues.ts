@@ -1,10 +1,12 @@
 // Apache's broker records no deletion of a topic, and leaves its messages in the log. The only trace is that the queues are
 // gone: RocketMQ 5 removes the topic's folder, and RocketMQ 4 leaves it empty. But a start without the log also leaves
 // empty folders, for all topics.
+
 import type { Disk } from '@apogee/env'
 import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
 import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { savedTopics } from './sums-file.ts'
+import { topicDisk } from './topic-disk.ts'
 import { topicFolders } from './topic-names.ts'
 
 /** The consume queues as Apache's broker has left them. */
@@ -20,8 +22,9 @@ export interface ApacheQueues {
 export function readApacheQueues(disk: Disk, root: string): ApacheQueues | null {
   if (!hasApacheRun(disk, root) || disk.exists(`${root}/consumequeue_rocksdb`)) return null
   const folder = `${root}/consumequeue`
-  const folders = new Set(topicFolders(disk, folder))
-  const kept = new Set([...folders].filter((topic) => disk.list(`${folder}/${topic}`).length > 0))
+  const topics = topicDisk(disk, root)
+  const folders = new Set(topicFolders(topics, folder))
+  const kept = new Set([...folders].filter((topic) => topics.list(`${folder}/${topic}`).length > 0))
   // After a crash, the first messages of a topic may not have reached their queues.
   const isComplete = kept.size > 0 && !disk.exists(`${root}/abort`)
   // New queues need new messages, which change the checkpoint. Without those, the kept queues show that the log was there.

@@ -23,7 +23,7 @@ import { SourceQueues } from './source-queues.ts'
 const FOLDERS = ['commitlog', 'consumequeue', 'index', 'config']
 const FINAL_FILES = ['apogee.checkpoint', REHEARSAL_MARK]
 const PARTS = [...FOLDERS, ...FINAL_FILES, 'apogee.index', 'apogee.index.tmp']
-const IGNORED = [RESTORE_FOLDER, 'lock', 'lock.owner', 'lost+found']
+const IGNORED = [RESTORE_FOLDER, 'lock', 'lock.owner']
 /** Attempts in one run. Retention can overtake the first ones, because it also begins with the oldest file. */
 const ATTEMPTS_MAX = 10
 

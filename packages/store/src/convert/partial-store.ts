@@ -1,6 +1,7 @@
 import { isMalformed, silentLogger } from '@apogee/base'
 import { asPromise, type DiskLock } from '@apogee/env'
 import { decodeRecords, RECORD_MIN_SIZE } from '@apogee/protocol'
+import { topicDisk } from '../consume-queue/topic-disk.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { createStoredParts, type StoredParts } from '../lifecycle/store-parts.ts'
 import { type Conversion, OVERTAKEN, StartOver } from './conversion.ts'
@@ -39,7 +40,7 @@ export class PartialStore {
         throw mismatch(work, `has a record at offset ${anchor.offset} that the source lacks`)
       }
       saveState(work, { ...state, isClean: false })
-      rewindTarget(work, state)
+      rewindTarget({ ...work, disk: topicDisk(work.disk, target.root) }, state)
     }
     const limits = { queueCacheBytesMax: PENDING_BYTES, indexPendingBytesMax: Infinity }
     const commitLogFolder = `${target.root}/commitlog`

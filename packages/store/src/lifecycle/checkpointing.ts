@@ -1,7 +1,6 @@
-import { asPromise, type DiskError, type Done } from '@apogee/env'
+import { asPromise, type DiskError, type Done, isNoSpace } from '@apogee/env'
 import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
-import { isNoSpace } from '../commit-log/full-device.ts'
 import type { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import type { TailDispatcher } from '../dispatch/tail-dispatcher.ts'
 import type { RepairQueue } from '../repair/repair-queue.ts'

@@ -8,6 +8,7 @@ import { LogFiles } from '../commit-log/log-files.ts'
 import type { ConfigChecksums } from '../config-file/config-checksums.ts'
 import { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { SumsFile } from '../consume-queue/sums-file.ts'
+import { topicDisk } from '../consume-queue/topic-disk.ts'
 import { DamageReport } from '../damage-report.ts'
 import type { ControlListener } from '../dispatch/record-dispatcher.ts'
 import { IndexService } from '../index-file/index-service.ts'
@@ -84,12 +85,13 @@ export function lockStore(disk: Disk, root: string): DiskLock {
 /** Creates the parts that stand for the store's files. Reads nothing but the names and sizes of the log files. */
 export function createStoredParts(
   options: MessageStoreOptions,
-  deps: StoreDeps,
+  given: StoreDeps,
   lock: DiskLock,
   damage: DamageReport = new DamageReport(),
 ): StoredParts {
-  const { disk } = deps
   const { root } = options
+  const disk = topicDisk(given.disk, root)
+  const deps = { ...given, disk }
   const folder = options.commitLogFolder ?? `${root}/commitlog`
   const isSynced = options.flushDiskType === 'SYNC_FLUSH'
   const files = new LogFiles(folder, options.commitLogFileSize, disk, isSynced)

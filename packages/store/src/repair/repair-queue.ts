@@ -1,5 +1,5 @@
 import { assert } from '@apogee/base'
-import { type DiskError, sleep, type Timer, within } from '@apogee/env'
+import { diskErrorKind, sleep, type Timer, within } from '@apogee/env'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { FailedRead, QueuePosition } from '../read/damage-sink.ts'
 import { type LostMessagesDeps, nameLostMessages } from './lost-messages.ts'
@@ -376,7 +376,7 @@ export class RepairQueue {
     } catch (err) {
       this.logFailure(range.from, err)
       // Readers do not wait for a disk that cannot be written.
-      const isBroken = ['EIO', 'EROFS'].includes((err as DiskError).code)
+      const isBroken = ['failing', 'read-only'].includes(diskErrorKind(err))
       return isBroken && !isConfirmed(range) ? 'no_copy' : 'pending'
     }
   }

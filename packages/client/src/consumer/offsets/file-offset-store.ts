@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { isMalformed } from '@apogee/base'
-import type { Disk, DiskError } from '@apogee/env'
+import { type Disk, type DiskError, NamePlaces } from '@apogee/env'
 import { ErrorCode, RocketMQError } from '../../api/errors.ts'
 import type { MessageQueue } from '../../api/message.ts'
 import type { ClientLogger } from '../../api/options.ts'
@@ -49,7 +49,7 @@ export function openLocalOffsets(
   while (offsetFolders.has(folderOf(number))) number++
   const own = folderOf(number)
   const store = new FileOffsetStore(env.disk, log, {
-    folder: own,
+    folder: placeOf(env.disk, root, own),
     writer: client.clientId,
     inherited: number === 1 ? passingFolder(client, root, group) : null,
     closed: () => offsetFolders.delete(own),
@@ -57,6 +57,22 @@ export function openLocalOffsets(
   store.load()
   offsetFolders.add(own)
   return store
+}
+
+/** Keeps groups and instances apart whose names differ only in case. Throws RMQ_OFFSET_STORE. */
+function placeOf(disk: Disk, root: string, folder: string): string {
+  let path = root
+  try {
+    for (const name of folder.slice(root.length + 1).split('/')) {
+      const place = NamePlaces.of(disk, path)?.claim(name)
+      // Other members find the claim only on the disk.
+      if (place !== undefined) disk.makeFolder(place)
+      path = place ?? `${path}/${name}`
+    }
+  } catch (cause) {
+    throw new RocketMQError(ErrorCode.OFFSET_STORE, `cannot create ${folder}`, { cause })
+  }
+  return path
 }
 
 /**

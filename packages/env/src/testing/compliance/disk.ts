@@ -195,6 +195,10 @@ function removing({ env, root }: Harness): void {
   const { disk } = env
   disk.open(`${root}/d/f`, { create: true }).close()
   throws(() => disk.remove(`${root}/d`), { code: 'ENOTEMPTY' })
+  for (const name of ['.DS_Store', '._f', 'Thumbs.db', 'Desktop.ini', '@eaDir/f/x', 'lost+found/1'])
+    disk.open(`${root}/d/${name}`, { create: true }).close()
+  deepEqual(disk.list(`${root}/d`), ['f'])
+  throws(() => disk.remove(`${root}/d`), { code: 'ENOTEMPTY' })
   disk.remove(`${root}/d/f`)
   disk.remove(`${root}/d/f`)
   disk.remove(`${root}/d`)

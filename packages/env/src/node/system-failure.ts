@@ -1,0 +1,9 @@
+import { errnoName } from '../errno.ts'
+import { DiskFailure, diskFailure, errorField } from '../failures.ts'
+
+/** `diskFailure` for the errors of this machine's file system, which Node does not always name. */
+export function systemFailure(error: unknown, call: string, path: string): DiskFailure {
+  const failure = diskFailure(error, call, path)
+  const name = errnoName(failure.code, errorField(error, 'errno'), process.platform)
+  return name === failure.code ? failure : new DiskFailure(name, call, path, { cause: error })
+}
