@@ -4,16 +4,14 @@ import {
   chmodSync,
   chownSync,
   cpSync,
-  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { basename, dirname, join, relative } from 'node:path'
-import { buildPackages } from './build/build-packages.ts'
-import { PUBLISHED } from './build/published.ts'
+import { join } from 'node:path'
+import { makeReadable, writeInstalledProgram } from './build/installed-program.ts'
 
 const USER_ID = 3000
 const MODULES = '/usr/local/lib/node_modules'
@@ -23,7 +21,6 @@ const VERSION = '5.5.0'
 /** Set-ups name the home of the RocketMQ that they were written for. Each release of these lines gets a link. */
 const LINES = '4.3 4.4 4.5 4.6 4.7 4.8 4.9 5.0 5.1 5.2 5.3 5.4 5.5'.split(' ')
 const PATCHES = 10
-const NOT_RUN = /\.(?:map|d\.[cm]?ts)$|\/(?:tests?|docs|benchmarks?|examples?)$/
 
 const root = join(import.meta.dirname, '..')
 const sources = join(root, 'deploy', 'image')
@@ -38,47 +35,11 @@ writeAccount('passwd', `rocketmq:x:${USER_ID}:${USER_ID}::${HOME}:/bin/bash`)
 writeAccount('group', `rocketmq:x:${USER_ID}:`)
 
 async function writeProgram(): Promise<void> {
-  const published = PUBLISHED.filter(({ name }) => name === 'apogee')
-  await buildPackages(root, inImage(MODULES), published)
-  copyDependencies(inImage(MODULES, 'apogee'), root, new Set())
+  await writeInstalledProgram(root, inImage(MODULES))
   mkdirSync(inImage('/usr/local/bin'), { recursive: true })
   symlinkSync(`${MODULES}/apogee/bin/apogee.js`, inImage('/usr/local/bin/apogee'))
   for (const name of ['common.sh', 'install-tools.sh'])
     cpSync(join(sources, name), inImage('/usr/local/lib/apogee', name))
-}
-
-/**
- * Copies the packages that the package in `folder` needs at run time, as `npm ci` has installed them, so that the image
- * has the versions of the lock file. The search for them begins in `from`.
- */
-function copyDependencies(folder: string, from: string, copied: Set<string>): void {
-  const manifest = readFileSync(join(folder, 'package.json'), 'utf8')
-  const { dependencies = {} } = JSON.parse(manifest) as { dependencies?: Record<string, string> }
-  for (const name of Object.keys(dependencies)) {
-    const installed = findPackage(name, from)
-    if (copied.has(installed)) continue
-    copied.add(installed)
-    const filter = (path: string): boolean => !NOT_RUN.test(path.slice(installed.length))
-    const copy = inImage(MODULES, 'apogee', relative(root, installed))
-    cpSync(installed, copy, { recursive: true, filter })
-    copyDependencies(installed, installed, copied)
-  }
-}
-
-function findPackage(name: string, from: string): string {
-  const folder = join(from, 'node_modules', name)
-  if (existsSync(folder)) return folder
-  if (from === root) throw new Error(`${name} is not installed`)
-  return findPackage(name, dirname(from))
-}
-
-/** Copies keep the modes of the checkout, which depend on the umask of its owner. */
-function makeReadable(folder: string): void {
-  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
-    if (entry.isSymbolicLink()) continue
-    const isRun = entry.isDirectory() || basename(entry.parentPath) === 'bin'
-    chmodSync(join(entry.parentPath, entry.name), isRun ? 0o755 : 0o644)
-  }
 }
 
 function writeHome(): void {

@@ -35,7 +35,10 @@ if (isCheckout ? await runsSources() : isNewEnough()) {
 function modulesFolder() {
   const name = 'node_modules'
   const at = folder.lastIndexOf(name)
-  return at < 0 ? join(folder, '../../..', name) : folder.slice(0, at + name.length)
+  if (at >= 0) return folder.slice(0, at + name.length)
+  // In an archive, the package has its own.
+  const own = join(folder, '..', name)
+  return !isCheckout && existsSync(own) ? own : join(folder, '../../..', name)
 }
 
 function compiledProgram() {
