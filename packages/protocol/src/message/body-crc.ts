@@ -1,15 +1,24 @@
 import { crc32 } from 'node:zlib'
 import { WordCache } from '@apogee/base'
+import { loadCrcKernel, type RangeCrc } from './crc-kernel.ts'
 
 const POLYNOMIAL = 0xedb88320
-/** Eight tables of 256 entries. Table n has the checksum of a byte that n zero bytes follow (slicing by eight). */
-const TABLES: Int32Array = crcTables()
+/** 16 tables of 256 entries, for slicing. Table n has the checksum of a byte that n zero bytes follow. */
+export const CRC_TABLES: Int32Array = crcTables()
 /** Four tables of 256 entries. Entry i of table n is x^(8 · i · 256^n) modulo the polynomial. */
 const POWERS: Int32Array = powerTables()
 const cache = new WordCache()
 
-/** For fewer bytes, calling into zlib takes longer than computing the checksum here. */
-const NATIVE_FROM_SIZE = 256
+/** For fewer bytes, a call takes longer than computing the checksum here. */
+const CALL_FROM_SIZE = 128
+/** Loading the kernel takes milliseconds, which pay off only in a process that checks many messages. */
+const CALLS_BEFORE_KERNEL = 1000
+
+let zlibCalls = 0
+let longCrc: RangeCrc = (buffer, start, end, before) => {
+  if (++zlibCalls === CALLS_BEFORE_KERNEL) longCrc = loadCrcKernel(CRC_TABLES) ?? longCrc
+  return crc32(cache.range(buffer, start, end), before >>> 0) | 0
+}
 
 /**
  * Returns the CRC-32 of a range of bytes with the sign bit cleared, because RocketMQ stores it as a non-negative Java
@@ -21,9 +30,7 @@ export function bodyCrc(buffer: Uint8Array, start: number, end: number): number 
 
 /** Returns all 32 bits of a range's CRC-32, as a signed number. `before` is the result for the preceding bytes, or 0. */
 export function rangeCrc(buffer: Uint8Array, start: number, end: number, before: number): number {
-  if (end - start >= NATIVE_FROM_SIZE) {
-    return crc32(cache.range(buffer, start, end), before >>> 0) | 0
-  }
+  if (end - start >= CALL_FROM_SIZE) return longCrc(buffer, start, end, before)
   const words = cache.of(buffer)
   let crc = ~before
   let at = start
@@ -31,16 +38,16 @@ export function rangeCrc(buffer: Uint8Array, start: number, end: number, before:
     const low = words.getInt32(at, true) ^ crc
     const high = words.getInt32(at + 4, true)
     crc =
-      TABLES[0x700 | (low & 0xff)]! ^
-      TABLES[0x600 | ((low >>> 8) & 0xff)]! ^
-      TABLES[0x500 | ((low >>> 16) & 0xff)]! ^
-      TABLES[0x400 | (low >>> 24)]! ^
-      TABLES[0x300 | (high & 0xff)]! ^
-      TABLES[0x200 | ((high >>> 8) & 0xff)]! ^
-      TABLES[0x100 | ((high >>> 16) & 0xff)]! ^
-      TABLES[high >>> 24]!
+      CRC_TABLES[0x700 | (low & 0xff)]! ^
+      CRC_TABLES[0x600 | ((low >>> 8) & 0xff)]! ^
+      CRC_TABLES[0x500 | ((low >>> 16) & 0xff)]! ^
+      CRC_TABLES[0x400 | (low >>> 24)]! ^
+      CRC_TABLES[0x300 | (high & 0xff)]! ^
+      CRC_TABLES[0x200 | ((high >>> 8) & 0xff)]! ^
+      CRC_TABLES[0x100 | ((high >>> 16) & 0xff)]! ^
+      CRC_TABLES[high >>> 24]!
   }
-  for (; at < end; at++) crc = (crc >>> 8) ^ TABLES[(crc ^ words.getUint8(at)) & 0xff]!
+  for (; at < end; at++) crc = (crc >>> 8) ^ CRC_TABLES[(crc ^ words.getUint8(at)) & 0xff]!
   return ~crc
 }
 
@@ -78,7 +85,7 @@ function powerTables(): Int32Array {
 }
 
 function crcTables(): Int32Array {
-  const tables = new Int32Array(8 * 256)
+  const tables = new Int32Array(16 * 256)
   for (let n = 0; n < 256; n++) {
     let c = n
     for (let bit = 0; bit < 8; bit++) c = (c & 1) === 0 ? c >>> 1 : (c >>> 1) ^ POLYNOMIAL
