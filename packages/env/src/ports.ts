@@ -152,18 +152,31 @@ export type ReadLane = 'urgent' | 'background'
 export interface DiskFile {
   readonly path: string
   size(): number
-  /** Reads up to `length` bytes and returns how many were read: fewer than `length` only at the end of the file. */
-  readNow(into: Uint8Array, offset: number, length: number, position: number): number
+  /**
+   * Reads up to `length` bytes and returns how many were read: fewer than `length` only at the end of the file.
+   *
+   * With `onLateReturn`, a read that hangs for 3 s throws EINPROGRESS, and calls that function once the disk has answered.
+   */
+  readNow(
+    into: Uint8Array,
+    offset: number,
+    length: number,
+    position: number,
+    onLateReturn?: () => void,
+  ): number
   /**
    * A server that is serving always names a `lane`. However many such reads are pending, they leave writes and syncs their
    * threads. Reads without a lane compete for them.
+   *
+   * `costMs` is the time of the system call, divided by the number of calls that ran at the same time. A disk reports it if
+   * the time until `done` would mislead, as behind a busy event loop.
    */
   read(
     into: Uint8Array,
     offset: number,
     length: number,
     position: number,
-    done: (error: DiskError | null, bytesRead: number) => void,
+    done: (error: DiskError | null, bytesRead: number, costMs?: number) => void,
     lane?: ReadLane,
   ): void
   /** Writes all of `chunks` back to back, starting at `position`. The bytes must not change until `done`. */
@@ -255,7 +268,7 @@ export interface ConnectOptions {
   timeoutMs?: number
   /**
    * Turns on TCP keep-alive: after this long without traffic the kernel probes the peer's machine each second, and closes
-   * the connection with ETIMEDOUT after ten probes without an answer. A peer that is only paused or busy stays connected.
+   * the connection with EINPROGRESS after ten probes without an answer. A peer that is only paused or busy stays connected.
    */
   keepAliveMs?: number
   tls?: {

@@ -22,7 +22,7 @@ import { GetResult } from './read/get-message.ts'
 import type { GetQuery } from './read/get-query.ts'
 import { type KeyQueryResult, queryByKey, queryByTag } from './read/query-messages.ts'
 import { recordAt, storedRecordAt } from './read/read-record.ts'
-import { type RecordPlaces, recordsAt } from './read/read-records.ts'
+import { availableRecordsAt, type RecordPlaces, recordsAt } from './read/read-records.ts'
 import type { FetchCopy, LogPiece } from './repair/range-copies.ts'
 import { readAnew } from './repair/read-anew.ts'
 import type { LogReplication } from './replication/log-replication.ts'
@@ -67,6 +67,7 @@ export class MessageStore {
     this.configChecksums.open()
     this.parts.scrub.addCheck(this.configChecksums.verify)
     this.parts.writers.push((done) => void this.configChecksums.close().then(done))
+    this.parts.readDeps.reads.hung.isServing = true
     return this.parts.report
   }
 
@@ -269,6 +270,12 @@ export class MessageStore {
   readRecords(places: RecordPlaces): Promise<(Buffer | null)[]> {
     const { files, readDeps } = this.openParts
     return recordsAt({ ...readDeps, files }, places)
+  }
+
+  /** Like `readRecords`, but does not wait for a read that hangs. Its records are `undefined`. */
+  readAvailableRecords(places: RecordPlaces): Promise<(Buffer | null | undefined)[]> {
+    const { files, readDeps } = this.openParts
+    return availableRecordsAt({ ...readDeps, files }, places)
   }
 
   /**

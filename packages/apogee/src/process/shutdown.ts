@@ -1,4 +1,5 @@
 import { closeSync, openSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import type { Logger } from '@apogee/base'
 import { readThreads } from '@apogee/env/node'
@@ -30,6 +31,9 @@ const WRITES_MS = 5000
  * acknowledged nothing, so that the process can end without it; the next start recovers the store and waits again.
  */
 const START_WAIT_MS = 2000
+/** A read that is only slow gets this long to return, so that the process can exit with its code. */
+const SLOW_READ_MS = 3000
+const POLL_MS = 50
 const SIGNAL_CODES = { SIGINT: 130, SIGTERM: 143 } as const
 
 /**
@@ -138,7 +142,10 @@ export class Shutdown {
       this.exit(1)
     }, graceMs + WRITES_MS)
     limit.unref()
-    void this.stopAll(graceMs).then((clean) => {
+    void this.stopAll(graceMs).then(async (clean) => {
+      clearTimeout(limit)
+      for (let waitedMs = 0; readThreads.isStuck && waitedMs < SLOW_READ_MS; waitedMs += POLL_MS)
+        await sleep(POLL_MS)
       log.info({ event: 'shutdown_finished', clean }, 'The shutdown is complete')
       this.exit(clean ? exitCode : 1)
     })

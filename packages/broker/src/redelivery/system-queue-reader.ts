@@ -15,6 +15,7 @@ const ENTRIES_PER_READ = 256
 const READS_PER_TURN = 64
 
 export type RecordsStore = Pick<MessageStore, 'isLogReadable' | 'readRecord' | 'readRecords'>
+export type BatchStore = Pick<MessageStore, 'isLogReadable' | 'readAvailableRecords' | 'readRecord'>
 
 interface SystemQueueReaderDeps {
   clock: Clock
@@ -125,14 +126,11 @@ export class SystemQueueReader {
     return record
   }
 
-  /** Reads many records. Those that cannot be read are `undefined`, and must be retried until `isLost`. */
-  async readBatch(
-    store: RecordsStore,
-    places: RecordPlaces,
-  ): Promise<(Buffer | null | undefined)[]> {
+  /** Reads many records. Those that fail or hang are `undefined`, and must be retried until `isLost`. */
+  async readBatch(store: BatchStore, places: RecordPlaces): Promise<(Buffer | null | undefined)[]> {
     const { count, position, size } = places
     try {
-      const records = await store.readRecords(places)
+      const records = await store.readAvailableRecords(places)
       if (this.setAside.size > 0) for (let i = 0; i < count; i++) this.forget(position[i]!)
       return records
     } catch {

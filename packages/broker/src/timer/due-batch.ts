@@ -1,6 +1,6 @@
 import type { RecordDraft } from '@apogee/store'
 import type { AppendedRecord } from '../redelivery/late-record.ts'
-import type { RecordsStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
+import type { BatchStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import { movedBy } from './core/timer-progress.ts'
 import { flagsOfInfo, sizeOfInfo, type TimerTable } from './core/timer-table.ts'
 import type { DueTimer, WaitingTimers } from './core/waiting-timers.ts'
@@ -70,7 +70,7 @@ export class DueBatch {
   }
 
   /** Reads the records of all messages. Those that cannot be read at the moment are `undefined`. */
-  async read(store: RecordsStore, reader: SystemQueueReader): Promise<void> {
+  async read(store: BatchStore, reader: SystemQueueReader): Promise<void> {
     const { count, info, position, size } = this
     for (let i = 0; i < count; i++) size[i] = sizeOfInfo(info[i]!)
     this.records = await reader.readBatch(store, { count, position, size })

@@ -37,6 +37,7 @@ export interface TimerDeliveryDeps {
     | 'consumeQueue'
     | 'isLogReadable'
     | 'minPhysicalOffset'
+    | 'readAvailableRecords'
     | 'readRecords'
     | 'replication'
     | 'storeTime'

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@apogee/env'
 import { TIMER_DELAYS, TIMER_RECALLS, TIMER_ROLLED, timerFlags } from '@apogee/store'
 import { RetryPause } from '../redelivery/retry-pauses.ts'
-import type { RecordsStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
+import type { BatchStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import type { WaitingTimers } from './core/waiting-timers.ts'
 import { BATCH_BYTES, BATCH_SIZE } from './due-batch.ts'
 import type { TimerMessage } from './timer-message.ts'
@@ -11,7 +11,7 @@ import type { TimerTopics } from './timer-topics.ts'
 const PAUSE_MS = 5
 
 export interface TimerReviewDeps {
-  store: RecordsStore
+  store: BatchStore
   clock: Clock
   message: TimerMessage
   topics: TimerTopics

@@ -10,7 +10,7 @@ import {
   TIMER_RECALLS,
 } from '@apogee/store'
 import { awaitAppendOutcome } from '../redelivery/late-record.ts'
-import type { RecordsStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
+import type { BatchStore, SystemQueueReader } from '../redelivery/system-queue-reader.ts'
 import { isDroppedOnPurpose } from '../schedule/due-message.ts'
 import type { TimerProgress } from './core/timer-progress.ts'
 import { flagsOfInfo, TimerTable } from './core/timer-table.ts'
@@ -35,7 +35,7 @@ const TAKEN_MAX = 100_000
 const TAKEN_MS = 10_000
 
 export interface TimerRollsDeps {
-  store: Pick<MessageStore, 'appendAgain' | 'draft' | 'watermarks'> & RecordsStore
+  store: Pick<MessageStore, 'appendAgain' | 'draft' | 'watermarks'> & BatchStore
   clock: Clock
   log: Logger
   message: TimerMessage

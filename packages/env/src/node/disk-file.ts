@@ -13,6 +13,7 @@ import {
 } from 'node:fs'
 import { DiskFailure } from '../failures.ts'
 import type { DiskError, DiskFile, Done, ReadLane } from '../ports.ts'
+import { boundedReads } from './bounded-reads.ts'
 import { readThreads, type ThreadRead } from './read-threads.ts'
 import { systemFailure } from './system-failure.ts'
 import { WritePolling } from './write-polling.ts'
@@ -26,7 +27,7 @@ const ZEROS = Buffer.alloc(256 * 1024)
 /** Zeros double the bytes that the device writes. Above this mean write size, that costs more than the allocations. */
 const ZEROED_SIZE_MAX = 56 * 1024
 
-type ReadDone = (error: DiskError | null, bytesRead: number) => void
+type ReadDone = (error: DiskError | null, bytesRead: number, costMs?: number) => void
 
 /**
  * One open file. Asynchronous calls run on other threads, with one system call each unless the kernel does only a part
@@ -55,11 +56,26 @@ export class NodeDiskFile implements DiskFile {
     return this.now('fstat', () => fstatSync(this.fd).size)
   }
 
-  readNow(into: Uint8Array, offset: number, length: number, position: number): number {
+  readNow(
+    into: Uint8Array,
+    offset: number,
+    length: number,
+    position: number,
+    onLateReturn?: () => void,
+  ): number {
+    const { fd, path } = this
     return this.now('read', () => {
       let total = 0
       while (total < length) {
-        const count = readSync(this.fd, into, offset + total, length - total, position + total)
+        const [at, rest, from] = [offset + total, length - total, position + total]
+        const count =
+          onLateReturn === undefined
+            ? readSync(fd, into, at, rest, from)
+            : boundedReads.read(
+                { fd, into, offset: at, length: rest, position: from },
+                path,
+                onLateReturn,
+              )
         if (count === 0) break
         total += count
       }
@@ -156,20 +172,20 @@ export class NodeDiskFile implements DiskFile {
     done: ReadDone,
     lane: ReadLane | undefined,
   ): void {
-    const ended: ThreadRead['done'] = (error, count) => {
+    const ended: ThreadRead['done'] = (error, count, costMs) => {
       if (error !== null) {
         this.returned()
         done(systemFailure(error, 'read', this.path), total)
       } else if (count === 0 || total + count === length) {
         this.returned()
-        done(null, total + count)
+        done(null, total + count, costMs)
       } else {
         this.readRest(into, offset, length, position, total + count, done, lane)
       }
     }
     const { fd, path } = this
     const [at, rest, from] = [offset + total, length - total, position + total]
-    if (lane === undefined) read(fd, into, at, rest, from, ended)
+    if (lane === undefined) read(fd, into, at, rest, from, (error, count) => ended(error, count))
     else
       readThreads.submit(lane, {
         fd,

@@ -5,7 +5,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { DiskFailure } from '../failures.ts'
 import type { DiskPiece } from '../ports.ts'
-import { ReadBatch } from './read-batch.ts'
+import { ReadBatch, type ReadTargets } from './read-batch.ts'
 import { syncFolderNow, writePiecesNow } from './write-pieces.ts'
 
 /** One message to the worker. It has few parts, and they are flat or transferable, so that sending it is cheap. */
@@ -34,8 +34,8 @@ else {
 
 /** Sends a message whenever it is ready for the next batch. */
 function serveReads(batch: ReadBatch): void {
-  parentPort?.on('message', (count: number) => {
-    batch.perform(count)
+  parentPort?.on('message', (targets: ReadTargets) => {
+    batch.perform(targets)
     parentPort?.postMessage(null)
   })
   parentPort?.postMessage(null)

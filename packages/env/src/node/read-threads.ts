@@ -1,14 +1,21 @@
 import { read } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
 import type { Worker } from 'node:worker_threads'
-import { RingQueue } from '@apogee/base'
+import { MovingMedian, RingQueue } from '@apogee/base'
 import type { ReadLane } from '../ports.ts'
-import { ReadBatch } from './read-batch.ts'
+import { boundedReads } from './bounded-reads.ts'
+import { type BatchRead, ReadBatch } from './read-batch.ts'
 import { startDiskWorker } from './start-disk-worker.ts'
 import { StuckReads } from './stuck-reads.ts'
 
 /** Two background threads keep a volume busy while the event loop handles the results of one. */
 const WORKERS_MAX: Readonly<Record<ReadLane, number>> = { urgent: 1, background: 2 }
+/** Reads that wait for the device get more threads, and are spread over them. */
+const SLOW_WORKERS_MAX: Readonly<Record<ReadLane, number>> = { urgent: 1, background: 4 }
+/** A read has waited for the device if it takes this much longer than a copy from the page cache would. */
+const SLOW_READ_MS = 0.06
+const COPY_BYTES_PER_MS = 1e6
+const DURATION_SAMPLES = 15
 /** Workers that a lane may start in place of stuck ones. */
 const SPARE_WORKERS = 6
 /** A read is stuck if two successive checks find it in progress. */
@@ -18,14 +25,14 @@ const IDLE_MS = 30_000
 const RESTART_MS = 60_000
 
 /** One `pread`. It may return fewer bytes than asked for. */
-export interface ThreadRead {
-  readonly fd: number
+export interface ThreadRead extends BatchRead {
   readonly path: string
-  readonly into: Uint8Array
-  readonly offset: number
-  readonly length: number
-  readonly position: number
-  readonly done: (error: { code?: string | undefined } | null, bytesRead: number) => void
+  /** See DiskFile.read for `costMs`. */
+  readonly done: (
+    error: { code?: string | undefined } | null,
+    bytesRead: number,
+    costMs?: number,
+  ) => void
 }
 
 interface Reader {
@@ -45,6 +52,8 @@ interface Lane {
   readonly name: ReadLane
   readonly waiting: RingQueue<ThreadRead>
   readonly readers: Set<Reader>
+  readonly waitedMs: MovingMedian
+  isSlow: boolean
 }
 
 /**
@@ -56,8 +65,8 @@ interface Lane {
  */
 export class ReadThreads {
   private readonly lanes: Readonly<Record<ReadLane, Lane>> = {
-    urgent: { name: 'urgent', waiting: new RingQueue(), readers: new Set() },
-    background: { name: 'background', waiting: new RingQueue(), readers: new Set() },
+    urgent: laneOf('urgent'),
+    background: laneOf('background'),
   }
   private readonly start: typeof startDiskWorker
   private readonly stuck = new StuckReads(SPARE_WORKERS)
@@ -73,7 +82,7 @@ export class ReadThreads {
 
   /** Whether a thread is stuck in a read. The process cannot exit by itself before that read returns. */
   get isStuck(): boolean {
-    return this.stuck.size > 0
+    return this.stuck.size > 0 || boundedReads.stuck > 0
   }
 
   submit(lane: ReadLane, one: ThreadRead): void {
@@ -111,7 +120,7 @@ export class ReadThreads {
     if (isBusy) this.schedule()
   }
 
-  private checkProgress(reader: Reader, { waiting }: Lane): void {
+  private checkProgress(reader: Reader, lane: Lane): void {
     const { batch, reads, seenBegun } = reader
     reader.seenBegun = batch.begun
     if (seenBegun === 0 || seenBegun > reads.length || !batch.stopAt(seenBegun)) return
@@ -119,8 +128,8 @@ export class ReadThreads {
     reader.firstIndex = seenBegun - 1
     reader.reads = [reads[reader.firstIndex]!]
     this.stuck.add(reader.reads[0]!)
-    for (const one of reads.slice(seenBegun)) waiting.push(one)
-    finish(batch, reads.slice(0, reader.firstIndex), 0)
+    for (const one of reads.slice(seenBegun)) lane.waiting.push(one)
+    finish(lane, batch, reads.slice(0, reader.firstIndex), 0)
   }
 
   /** Returns the first waiting read that needs a thread. Those before it wait for a stuck read instead. */
@@ -145,22 +154,24 @@ export class ReadThreads {
     }
     const hasWork = (): boolean => this.next(lane) !== undefined
     const prefersPool = !isAnyReady || (name === 'urgent' && waiting.size === 1)
-    if (prefersPool && this.inPool === null && hasWork()) this.readInPool(waiting.shift()!)
+    if (prefersPool && this.inPool === null && hasWork()) this.readInPool(waiting.shift()!, lane)
     for (const reader of readers) {
       if (reader.isReady && reader.reads.length === 0 && hasWork()) this.send(reader, lane)
     }
-    const hasRoom = working < WORKERS_MAX[name] && readers.size < WORKERS_MAX[name] + SPARE_WORKERS
+    const workersMax = (lane.isSlow ? SLOW_WORKERS_MAX : WORKERS_MAX)[name]
+    const hasRoom = working < workersMax && readers.size < workersMax + SPARE_WORKERS
     if (hasRoom && !isStarting && hasWork()) this.addReader(lane)
   }
 
-  private readInPool(one: ThreadRead): void {
+  private readInPool(one: ThreadRead, lane: Lane): void {
     const { done, fd, into, length, offset, position } = one
+    const startedMs = performance.now()
     this.inPool = one
     read(fd, into, offset, length, position, (error, bytesRead) => {
       this.inPool = this.seenInPool = null
       this.stuck.release(one)
       this.schedule()
-      done(error, bytesRead)
+      done(error, bytesRead, (performance.now() - startedMs) / parallelReads(lane))
     })
   }
 
@@ -168,15 +179,16 @@ export class ReadThreads {
     const { batch, reads, worker } = reader
     batch.clear()
     reader.firstIndex = reader.seenBegun = 0
+    const share = lane.waiting.size / (lane.isSlow ? SLOW_WORKERS_MAX[lane.name] : 1)
     for (let one = this.next(lane); one !== undefined; one = this.next(lane)) {
-      if (!batch.add(one.fd, one.length, one.position)) break
+      if (reads.length >= share || !batch.add(one)) break
       reads.push(lane.waiting.shift()!)
     }
     worker.ref()
-    worker.postMessage(reads.length)
+    worker.postMessage(batch.targets)
   }
 
-  private received(reader: Reader): void {
+  private received(reader: Reader, lane: Lane): void {
     const { batch, firstIndex, reads } = reader
     if (reader.isStuck) this.stuck.release(reads[0]!)
     reader.isStuck = false
@@ -186,7 +198,7 @@ export class ReadThreads {
     reader.idleTimer.refresh()
     this.schedule()
     // The next batch is sent only after this event, so the shared memory stays unchanged until then.
-    finish(batch, reads, firstIndex)
+    finish(lane, batch, reads, firstIndex)
   }
 
   private addReader(lane: Lane): void {
@@ -215,7 +227,7 @@ export class ReadThreads {
       isStuck: false,
     }
     lane.readers.add(reader)
-    worker.on('message', () => lane.readers.has(reader) && this.received(reader))
+    worker.on('message', () => lane.readers.has(reader) && this.received(reader, lane))
     // The exit event follows.
     worker.on('error', () => {})
     worker.on('exit', () => this.exited(reader, lane))
@@ -232,10 +244,34 @@ export class ReadThreads {
   }
 }
 
-function finish(batch: ReadBatch, reads: readonly ThreadRead[], firstIndex: number): void {
+function laneOf(name: ReadLane): Lane {
+  const waitedMs = new MovingMedian(DURATION_SAMPLES)
+  return { name, waiting: new RingQueue(), readers: new Set(), waitedMs, isSlow: false }
+}
+
+function noteDuration(lane: Lane, { length }: ThreadRead, tookMs: number): void {
+  lane.waitedMs.add(tookMs - length / COPY_BYTES_PER_MS)
+  lane.isSlow = lane.waitedMs.value >= SLOW_READ_MS
+}
+
+/** Returns the number of reads that ran at the same time as one that has just ended, including that one. */
+function parallelReads({ readers }: Lane): number {
+  let count = 1
+  for (const { isStuck, reads } of readers) if (reads.length > 0 && !isStuck) count++
+  return count
+}
+
+function finish(
+  lane: Lane,
+  batch: ReadBatch,
+  reads: readonly ThreadRead[],
+  firstIndex: number,
+): void {
+  const parallel = parallelReads(lane)
+  if (reads.length > 0) noteDuration(lane, reads[0]!, batch.tookMs(firstIndex))
   for (const [index, { done, into, offset }] of reads.entries()) {
     const result = batch.copyResult(firstIndex + index, into, offset)
-    if (result >= 0) done(null, result)
+    if (result >= 0) done(null, result, batch.tookMs(firstIndex + index) / parallel)
     else done({ code: getSystemErrorName(result) }, 0)
   }
 }

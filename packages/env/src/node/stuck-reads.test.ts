@@ -28,7 +28,7 @@ const WORKER = `
   require('node:module').syncBuiltinESMExports()
   import(url).then(({ ReadBatch }) => {
     const batch = new ReadBatch(memory)
-    parentPort.on('message', (count) => parentPort.postMessage(batch.perform(count)))
+    parentPort.on('message', (targets) => parentPort.postMessage(batch.perform(targets)))
     parentPort.postMessage(null)
   })`
 

@@ -6,6 +6,9 @@ import type { DiskFault } from './disk-faults.ts'
 import type { Inode } from './inode.ts'
 import type { ThreadKind, Volume } from './volume.ts'
 
+/** See DiskFile.readNow. */
+const HUNG_MS = 3000
+
 type ReadDone = (error: DiskError | null, bytesRead: number) => void
 
 /** An open file of a simulated disk. */
@@ -27,9 +30,19 @@ export class SimDiskFile implements DiskFile {
     return this.inode.size
   }
 
-  readNow(into: Uint8Array, offset: number, length: number, position: number): number {
+  readNow(
+    into: Uint8Array,
+    offset: number,
+    length: number,
+    position: number,
+    onLateReturn?: () => void,
+  ): number {
     this.check('read')
-    this.engine.callNow('read', this.path, position, length)
+    const stallMs = this.engine.callNow('read', this.path, position, length).fault?.stallMs ?? 0
+    if (onLateReturn !== undefined && stallMs >= HUNG_MS) {
+      this.engine.later(stallMs, onLateReturn)
+      throw new DiskFailure('EINPROGRESS', 'read', this.path)
+    }
     this.engine.volume?.readNow(this.inode, position, length)
     return this.inode.read(into, offset, length, position)
   }

@@ -37,7 +37,7 @@ export class Volume {
   private readonly threads: Readonly<Record<ThreadKind, Threads>> = {
     pool: { free: 4, waiting: new RingQueue() },
     urgent: { free: 1, waiting: new RingQueue() },
-    background: { free: 2, waiting: new RingQueue() },
+    background: { free: 4, waiting: new RingQueue() },
   }
   /** The pages that were read or written since `dropCache`; null while all pages are cached. */
   private cached: WeakMap<Inode, Set<number>> | null = null

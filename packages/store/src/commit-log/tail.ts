@@ -81,6 +81,7 @@ export class Tail {
 
   /** Returns the chunk that holds `offset`, or `null`. */
   holding(offset: number): TailChunk | null {
+    if (offset < this.startOr(0)) return null
     const chunk = this.find(offset)
     return chunk !== null && chunk.start <= offset ? chunk : null
   }

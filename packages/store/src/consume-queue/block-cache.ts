@@ -1,7 +1,8 @@
 import { asPromise, type Disk, type DiskError, type DiskFile } from '@apogee/env'
 import { isBadPlace } from '../bad-place.ts'
+import { READ_HANGS } from '../schedule/hung-reads.ts'
 import type { ReadOwner } from '../schedule/read-owner.ts'
-import type { ReadScheduler } from '../schedule/read-scheduler.ts'
+import type { ReadDone, ReadScheduler } from '../schedule/read-scheduler.ts'
 import { type BlockExpectation, isBlockIntact, rebuilding } from './block-check.ts'
 
 /** A block of a queue file as it was when it was read. `units` of its units were on disk then. */
@@ -36,6 +37,8 @@ interface Waiting {
   place: BlockPlace
   isUrgent: boolean
   readers: BlockDone[]
+  /** Those that serve a client. They give up when the read hangs. */
+  consumers: BlockDone[]
 }
 
 /**
@@ -72,16 +75,21 @@ export class BlockCache {
     const key = keyOf(place.serial, place.start)
     const before = this.underWay.get(key)
     const { isUrgent } = owner
+    const kind = owner.purpose === 'consume' ? 'consumers' : 'readers'
+    const { hung } = this.reads
+    if (kind === 'consumers' && hung.wouldHang(place))
+      return hung.pause(() => done(READ_HANGS, null))
     // An urgent read must not wait for the turn of a background one.
     if (
       before !== undefined &&
       before.place.units >= place.units &&
       (before.isUrgent || !isUrgent)
     ) {
-      before.readers.push(done)
+      before[kind].push(done)
       return
     }
-    const waiting: Waiting = { place, isUrgent, readers: [done] }
+    const waiting: Waiting = { place, isUrgent, readers: [], consumers: [] }
+    waiting[kind].push(done)
     this.underWay.set(key, waiting)
     this.reads.run(owner, () => this.start(owner, waiting))
   }
@@ -91,7 +99,7 @@ export class BlockCache {
     const block = this.take(place)
     const file = this.disk.open(place.path)
     try {
-      const bytesRead = file.readNow(block.bytes, 0, place.length, place.position)
+      const bytesRead = this.reads.hung.readNow(file, block.bytes, place.length, place.position)
       const error = this.finishLoad(block, place, bytesRead)
       if (error !== null) throw error
     } finally {
@@ -121,11 +129,15 @@ export class BlockCache {
     }
     const block = this.take(place)
     const bytes = block.bytes.subarray(0, place.length)
-    this.reads.read(owner, file, bytes, place.position, (failure, bytesRead) => {
+    const ended: ReadDone = (failure, bytesRead) => {
       file.close()
       const error = failure ?? this.finishLoad(block, place, bytesRead)
       this.finish(waiting, error, error === null ? block : null)
-    })
+    }
+    const hangs = (): void => {
+      for (const consumer of waiting.consumers.splice(0)) consumer(READ_HANGS, null)
+    }
+    this.reads.read(owner, file, bytes, place.position, ended, hangs)
   }
 
   private finish(waiting: Waiting, error: DiskError | null, block: Block | null): void {
@@ -136,7 +148,7 @@ export class BlockCache {
       this.underWay.delete(key)
       if (block !== null) this.store(key, block)
     }
-    for (const reader of waiting.readers) reader(error, block)
+    for (const reader of waiting.readers.concat(waiting.consumers)) reader(error, block)
   }
 
   /**

@@ -1,6 +1,7 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import { type DiskError, DiskFailure } from '@apogee/env'
 import { isBadPlace } from '../bad-place.ts'
+import { READ_HANGS } from '../schedule/hung-reads.ts'
 import { FILLER_SIZE, isUnit, UNIT_SIZE } from './layout.ts'
 import { sumOf } from './queue-sums.ts'
 
@@ -46,5 +47,5 @@ export function isRebuilding(error: unknown): boolean {
 
 /** Whether a block is damaged, missing or unreadable. */
 export function needsRebuild(error: unknown): boolean {
-  return isRebuilding(error) || isBadPlace(error)
+  return error !== READ_HANGS && (isRebuilding(error) || isBadPlace(error))
 }

@@ -98,7 +98,7 @@ function clearFiles(
       let position = from
       while (position < context.options.fileSize) {
         const length = Math.min(probe.length, context.options.fileSize - position)
-        const read = handle.readNow(probe, 0, length, position)
+        const read = context.reads.hung.readNow(handle, probe, length, position)
         if (isZero(probe, 0, read)) break
         handle.writeNow(new Uint8Array(read), position)
         position += read
@@ -154,7 +154,7 @@ function searchFile(context: QueueContext, topic: string, queueId: number, file:
       const { fileSize } = context.options
       throw otherSize('CONSUME_QUEUE_FILE_SIZE', handle.path, size, fileSize)
     }
-    const reader = new UnitReader(handle, context.unitsPerFile, context.loadEnd)
+    const reader = new UnitReader(handle, context)
     // Double the range first: most queues are short, and their end is in the first block.
     let low = 0
     let high = Math.min(PROBE_UNITS, context.unitsPerFile)
@@ -233,7 +233,7 @@ function readUnit(context: QueueContext, topic: string, queueId: number, offset:
   const position = (offset - file * context.unitsPerFile) * UNIT_SIZE
   probe.fill(0, 0, UNIT_SIZE)
   return withFile(context, topic, queueId, file, (handle) =>
-    handle.readNow(probe, 0, UNIT_SIZE, position),
+    context.reads.hung.readNow(handle, probe, UNIT_SIZE, position),
   )
 }
 
@@ -257,26 +257,25 @@ function isZero(bytes: Uint8Array, from: number, to: number): boolean {
 /** Checks units of one file, reading 200 at a time. */
 class UnitReader {
   private readonly handle: DiskFile
-  private readonly units: number
-  private readonly logEnd: number
+  private readonly context: QueueContext
   private first = -1
 
-  constructor(handle: DiskFile, units: number, logEnd: number) {
+  constructor(handle: DiskFile, context: QueueContext) {
     this.handle = handle
-    this.units = units
-    this.logEnd = logEnd
+    this.context = context
   }
 
   valid(unit: number): boolean {
+    const { loadEnd, reads, unitsPerFile } = this.context
     const first = unit - (unit % PROBE_UNITS)
     if (first !== this.first) {
-      const length = Math.min(PROBE_UNITS, this.units - first) * UNIT_SIZE
-      const read = this.handle.readNow(probe, 0, length, first * UNIT_SIZE)
+      const length = Math.min(PROBE_UNITS, unitsPerFile - first) * UNIT_SIZE
+      const read = reads.hung.readNow(this.handle, probe, length, first * UNIT_SIZE)
       probe.fill(0, read, length)
       this.first = first
     }
     const at = (unit - first) * UNIT_SIZE
-    return isUnit(probe, at) && readInt64(probe, at) < this.logEnd
+    return isUnit(probe, at) && readInt64(probe, at) < loadEnd
   }
 }
 

@@ -1,6 +1,7 @@
 import { assert, readInt32, readInt64 } from '@apogee/base'
 import type { Disk, DiskFile } from '@apogee/env'
 import { writeAt } from '../file-access.ts'
+import type { HungReads } from '../schedule/hung-reads.ts'
 import { type EntrySum, sumOfEntries } from './index-sums.ts'
 import { ENTRY_SIZE, entryPosition, HEADER_SIZE, IndexHeader, type IndexSizes } from './layout.ts'
 import { RecentEntries } from './recent-entries.ts'
@@ -34,6 +35,8 @@ export class IndexFile {
   syncedHeader: Buffer | null = null
   /** Covers the entries below `syncedCount`. */
   entrySum: EntrySum = { from: 1, sum: 0 }
+  /** Set in a running store, where a read must not hang the event loop. */
+  hung: Pick<HungReads, 'readNow'> | null = null
   private readonly disk: Disk
   /** Kept open while slots may still have to be read. */
   private reader: DiskFile | null = null
@@ -178,7 +181,7 @@ export class IndexFile {
 
   /** Reads entries from disk, starting with `entry`, synchronously. Bytes beyond the end of the file read as zeros. */
   entriesNow(entry: number, into: Buffer, length: number): void {
-    const read = this.open().readNow(into, 0, length, entryPosition(this.sizes, entry))
+    const read = this.readNow(into, length, entryPosition(this.sizes, entry))
     into.fill(0, read, length)
   }
 
@@ -200,7 +203,7 @@ export class IndexFile {
 
   loadPage(page: number): void {
     const length = this.slots!.pageLength(page)
-    const read = this.open().readNow(this.page, 0, length, page * PAGE_SIZE)
+    const read = this.readNow(this.page, length, page * PAGE_SIZE)
     this.page.fill(0, read, length)
     this.slots!.load(page, this.page, 0)
   }
@@ -208,6 +211,13 @@ export class IndexFile {
   closeReader(): void {
     this.reader?.close()
     this.reader = null
+  }
+
+  private readNow(into: Buffer, length: number, position: number): number {
+    const file = this.open()
+    return (
+      this.hung?.readNow(file, into, length, position) ?? file.readNow(into, 0, length, position)
+    )
   }
 
   private open(): DiskFile {

@@ -179,6 +179,7 @@ export class IndexService {
     assert(this.files.length === 0, 'index loaded twice')
     try {
       this.loadFiles(options)
+      for (const file of this.files) file.hung = this.deps.reads.hung
     } catch (error) {
       if (!(error instanceof DiskFailure)) throw error
       this.isOff = true
@@ -217,7 +218,7 @@ export class IndexService {
     if (last === undefined || last.isFull) return
     last.unseal()
     this.current = last
-    new SlotLoader(last, disk, this.deps.clock, log).start()
+    new SlotLoader(last, this.deps).start()
   }
 
   /** Entries that recovery has truncated will be overwritten, so their checksum must not stay on disk. */
@@ -443,6 +444,7 @@ export class IndexService {
     // If the clock was set back, the newest file must still get the highest name.
     const time = before === undefined ? localMs : Math.max(localMs, timeOfName(before.name) + 1)
     const file = new IndexFile(folder, indexName(time), this.sizes, this.deps.disk, false)
+    file.hung = this.deps.reads.hung
     file.header.startAfter(before?.header ?? null)
     file.unseal()
     this.files.push(file)

@@ -1,10 +1,18 @@
 import type { Clock, Disk, DiskFile } from '@apogee/env'
-import type { ReadDone } from '../schedule/read-scheduler.ts'
+import { ReadFor } from '../schedule/read-owner.ts'
+import type { ReadDone, ReadScheduler } from '../schedule/read-scheduler.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import type { IndexFile } from './index-file.ts'
 import { PAGE_SIZE } from './slot-table.ts'
 
 const STEP_PAGES = 256
+
+interface SlotLoaderDeps {
+  readonly disk: Disk
+  readonly clock: Clock
+  readonly log: StoreLogger
+  readonly reads: ReadScheduler
+}
 
 /**
  * Loads the slots of a reopened file in the background, one megabyte after the other. Without it, each `put` might wait
@@ -15,11 +23,13 @@ export class SlotLoader {
   private readonly disk: Disk
   private readonly clock: Clock
   private readonly log: StoreLogger
+  private readonly reads: ReadScheduler
   private readonly bytes = Buffer.allocUnsafeSlow(STEP_PAGES * PAGE_SIZE)
   private handle: DiskFile | null = null
   private page = 0
 
-  constructor(file: IndexFile, disk: Disk, clock: Clock, log: StoreLogger) {
+  constructor(file: IndexFile, { clock, disk, log, reads }: SlotLoaderDeps) {
+    this.reads = reads
     this.file = file
     this.disk = disk
     this.clock = clock
@@ -59,7 +69,8 @@ export class SlotLoader {
       this.step()
     }
     // Until a page is loaded, each new key in it blocks the event loop with a read.
-    this.handle!.read(this.bytes, 0, length, first * PAGE_SIZE, loaded, 'urgent')
+    const into = this.bytes.subarray(0, length)
+    this.reads.read(ReadFor.write, this.handle!, into, first * PAGE_SIZE, loaded)
   }
 
   /**

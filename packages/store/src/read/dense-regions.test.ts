@@ -1,19 +1,24 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { DenseRegions } from './dense-regions.ts'
+import { type Demand, DenseRegions } from './dense-regions.ts'
 
 const BLOCK_SIZE = 4096
 const BLOCKS = 512
 
+/** Returns the demand for four records that are `share` of the block at `from`. */
+function demandAt(from: number, share: number): Demand {
+  return { from, to: from + BLOCK_SIZE, bytes: share * BLOCK_SIZE, reads: 4 }
+}
+
 /** Returns how many whole blocks a reader gets that wants `share` of the log. */
-function pass(regions: DenseRegions, share: number, group = 'G'): number {
+function pass(regions: DenseRegions, share: number, group = 'G', gap = 0): number {
   let blocks = 0
   for (let start = 0; start < BLOCKS * BLOCK_SIZE; start += BLOCK_SIZE) {
-    if (regions.wantsBlock(group, start, 0)) {
+    if (regions.wantsBlock(group, gap, start, 0)) {
       regions.noteBlockRead(group, start, 0)
       blocks++
     }
-    regions.noteDemand(group, start, share * BLOCK_SIZE, 0)
+    regions.noteDemand(group, gap, demandAt(start, share), 0)
   }
   return blocks
 }
@@ -43,12 +48,18 @@ test('sparse groups that catch up together share whole blocks', () => {
   const groups = Array.from({ length: 200 }, (_, index) => `G${index}`)
   let blocks = 0
   for (let start = 0; start < BLOCKS * BLOCK_SIZE; start += BLOCK_SIZE) {
-    const reader = groups.find((group) => regions.wantsBlock(group, start, 0))
+    const reader = groups.find((group) => regions.wantsBlock(group, 0, start, 0))
     if (reader !== undefined) {
       regions.noteBlockRead(reader, start, 0)
       blocks++
     }
-    for (const group of groups) regions.noteDemand(group, start, BLOCK_SIZE / groups.length, 0)
+    for (const group of groups) regions.noteDemand(group, 0, demandAt(start, 1 / groups.length), 0)
   }
   ok(blocks > 0.95 * BLOCKS, `${blocks} blocks`)
+})
+
+test('a sparse backlog is read in whole blocks only if an operation costs more than the gaps', () => {
+  equal(pass(new DenseRegions(BLOCK_SIZE), 1 / 50, 'G', BLOCK_SIZE / 5), 0)
+  const blocks = pass(new DenseRegions(BLOCK_SIZE), 1 / 50, 'G', BLOCK_SIZE / 3)
+  ok(blocks >= BLOCKS - 4, `${blocks} blocks`)
 })

@@ -1,8 +1,11 @@
 import { insertBounded } from '@apogee/base'
+import { GAP_MIN } from '../schedule/read-costs.ts'
 
 const REGION_BLOCKS = 128
 const REGIONS_MAX = 256
-/** A region is dense once readers have recently asked for this share of its bytes. */
+/** Demand is spread over at least this many blocks, so that a single record does not make a region dense. */
+const SPAN_BLOCKS_MIN = 4
+/** On any disk, whole blocks are worth reading where readers have recently asked for this share of the bytes. */
 const DENSE_SHARE = 1 / 8
 /** Demand halves in this time, and a block that was read counts as being in the page cache for as long. */
 const RECENT_MS = 10_000
@@ -11,9 +14,16 @@ const COPY_FACTOR = 3
 const READERS_MAX = 4096
 const CREDIT_BLOCKS_MAX = 64
 
-interface Region {
-  demandBytes: number
-  /** Bytes of the blocks that were read again. They fade like the demand. */
+/** Records that a reader wants. They lie in [from, to), and reading only them takes `reads` operations. */
+export interface Demand {
+  from: number
+  to: number
+  bytes: number
+  reads: number
+}
+
+interface Region extends Demand {
+  /** Bytes of the blocks that were read again. They fade like `bytes` and `reads`. */
   rereadBytes: number
   countedMs: number
   /** When each block was last read as a whole. Null until the first one is. */
@@ -23,7 +33,9 @@ interface Region {
 /**
  * Decides where whole blocks of the log are worth reading. One queue's records look sparse even in a log that has only its
  * topic, so the decision depends on all readers together. Whole blocks save operations where most of their bytes are
- * wanted soon, and waste bandwidth elsewhere.
+ * wanted soon or operations are slow, and waste bandwidth elsewhere.
+ *
+ * `gap` is the number of bytes that cost a reader as much as one operation; see gapWorthReading.
  */
 export class DenseRegions {
   private readonly regions = new Map<number, Region>()
@@ -40,13 +52,16 @@ export class DenseRegions {
     this.regionSize = blockSize * REGION_BLOCKS
   }
 
-  /** Notes that a reader wants `bytes` of records near `offset`. */
-  noteDemand(reader: string, offset: number, bytes: number, nowMs: number): void {
+  noteDemand(reader: string, gap: number, demand: Readonly<Demand>, nowMs: number): void {
     const credit = this.creditOf(reader)
-    credit.bytes = Math.min(credit.bytes + bytes / DENSE_SHARE, CREDIT_BLOCKS_MAX * this.blockSize)
-    const region = this.regionAt(offset, nowMs)
-    const kept = keptOf(region, nowMs)
-    region.demandBytes = region.demandBytes * kept + bytes
+    credit.bytes = Math.min(credit.bytes + worthOf(demand, gap), CREDIT_BLOCKS_MAX * this.blockSize)
+    const region = this.regionAt(demand.from, nowMs)
+    const isNew = region.bytes === 0 || nowMs - region.countedMs > RECENT_MS
+    const kept = isNew ? 0 : keptOf(region, nowMs)
+    region.from = isNew ? demand.from : Math.min(region.from, demand.from)
+    region.to = isNew ? demand.to : Math.max(region.to, demand.to)
+    region.bytes = region.bytes * kept + demand.bytes
+    region.reads = region.reads * kept + demand.reads
     region.rereadBytes *= kept
     region.countedMs = nowMs
   }
@@ -54,17 +69,19 @@ export class DenseRegions {
   /**
    * Whether to read the block at `start` as a whole. Readers move forward, so the previous region predicts the next one. A
    * block is read again for a further group, but not for each of many queues that have drifted apart: their single records
-   * from the page cache cost less.
+   * cost less, as long as they come from the page cache.
    */
-  wantsBlock(reader: string, start: number, nowMs: number): boolean {
+  wantsBlock(reader: string, gap: number, start: number, nowMs: number): boolean {
     if (this.creditOf(reader).bytes < 0) return false
     const number = Math.floor(start / this.regionSize)
     const region = this.regions.get(number)
     if (region !== undefined && this.wasRead(region, start, nowMs)) {
-      if (region.rereadBytes > COPY_FACTOR * region.demandBytes) return false
+      const savedBytes = region.reads * Math.max(0, gap - GAP_MIN)
+      if (region.rereadBytes > COPY_FACTOR * region.bytes + savedBytes) return false
     }
-    const demand = Math.max(demandOf(region, nowMs), demandOf(this.regions.get(number - 1), nowMs))
-    return demand >= this.regionSize * DENSE_SHARE
+    return (
+      this.isDense(region, gap, nowMs) || this.isDense(this.regions.get(number - 1), gap, nowMs)
+    )
   }
 
   noteBlockRead(reader: string, start: number, nowMs: number): void {
@@ -73,6 +90,12 @@ export class DenseRegions {
     if (this.wasRead(region, start, nowMs)) region.rereadBytes += this.blockSize
     region.blockReadMs ??= new Float64Array(REGION_BLOCKS).fill(Number.NEGATIVE_INFINITY)
     region.blockReadMs[this.indexOf(start)] = nowMs
+  }
+
+  private isDense(region: Region | undefined, gap: number, nowMs: number): boolean {
+    if (region === undefined) return false
+    const span = Math.max(region.to - region.from, SPAN_BLOCKS_MIN * this.blockSize)
+    return worthOf(region, gap) * keptOf(region, nowMs) >= span
   }
 
   private creditOf(reader: string): { bytes: number } {
@@ -96,15 +119,16 @@ export class DenseRegions {
       insertBounded(
         regions,
         number,
-        { demandBytes: 0, rereadBytes: 0, countedMs: nowMs, blockReadMs: null },
+        { from: 0, to: 0, bytes: 0, reads: 0, rereadBytes: 0, countedMs: nowMs, blockReadMs: null },
         REGIONS_MAX,
       )
     )
   }
 }
 
-function demandOf(region: Region | undefined, nowMs: number): number {
-  return region === undefined ? 0 : region.demandBytes * keptOf(region, nowMs)
+/** Returns the bytes of whole blocks that cost as much as reading only the records. */
+function worthOf({ bytes, reads }: Readonly<Demand>, gap: number): number {
+  return Math.max(bytes / DENSE_SHARE, bytes + reads * gap)
 }
 
 function keptOf(region: Region, nowMs: number): number {

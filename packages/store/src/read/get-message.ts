@@ -7,6 +7,7 @@ import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { type ConsumeQueue, QueueUnits } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { FILLER_SIZE } from '../consume-queue/layout.ts'
+import { READ_HANGS } from '../schedule/hung-reads.ts'
 import type { ReadPurpose } from '../schedule/read-owner.ts'
 import type { ReadScheduler } from '../schedule/read-scheduler.ts'
 import type { BadPlaces } from './bad-places.ts'
@@ -14,7 +15,7 @@ import { ChosenRecords } from './chosen-records.ts'
 import { clientSize, copyForClient } from './client-records.ts'
 import type { DamageSink } from './damage-sink.ts'
 import { type GetQuery, type GetStatus, NO_QUERY } from './get-query.ts'
-import { LOAD_ATTEMPTS_MAX, type LogReader, READ_HANGS } from './log-reader.ts'
+import { LOAD_ATTEMPTS_MAX, type LogReader } from './log-reader.ts'
 import { RecordCheck } from './record-check.ts'
 
 /** The parts of the store that a read uses. */
@@ -63,7 +64,7 @@ export class GetResult {
   fromMemory = true
   /** Physical offset behind the last chosen record. */
   endPhysicalOffset = 0
-  /** Whether the disk hangs at the next record, which ends at `endPhysicalOffset`. */
+  /** Whether the disk hangs at the next record, which ends at `endPhysicalOffset`, or at its unit. */
   isHung = false
 
   private readonly deps: ReadDeps
@@ -147,7 +148,7 @@ export class GetResult {
     for (let i = 0; i < this.count; i++) {
       const offset = this.chosen.offsetOf(i)
       const size = this.clientSizes[i]!
-      const whole = copyForClient(this.reader, offset, size, into, p, this.chosen.pins)
+      const whole = copyForClient(this.chosen, offset, size, into, p)
       assert(whole, 'a chosen record is gone', offset)
       p += size
     }
@@ -193,6 +194,7 @@ export class GetResult {
       // Let the reader try again from the same offset. Apache's broker continues at the next queue file, which skips
       // messages.
       this.nextBeginOffset = Math.max(this.query.offset, this.queue!.minOffset())
+      this.isHung = error === READ_HANGS
       return this.finish('OFFSET_FOUND_NULL')
     }
     if (this.query.offset >= this.queue!.checkedFrom || !this.suspectsUnplaced()) this.step()
@@ -294,7 +296,6 @@ export class GetResult {
     this.loading = 1
     const count = chosen.load(this.owner, this.started, this.loaded)
     if (count < this.count) this.endStepBefore(count)
-    this.reader.noteDemand(this.owner, chosen.offsetOf(0), this.bytes)
     this.loaded(null)
   }
 
@@ -438,18 +439,17 @@ export class GetResult {
   }
 
   private isIntact(unit: number): boolean {
-    const { check, reader, units } = this
-    const { pins } = this.chosen
+    const { check, chosen, units } = this
     const offset = units.physicalOffset[unit]!
     if (this.isTrusted(offset)) return true
     const size = units.size[unit]!
     const queueOffset = units.firstOffset + unit
-    const block = reader.blockOf(offset, size, pins)
+    const block = chosen.blockOf(offset, size)
     if (block !== null) {
       return check.holds(block.buffer, offset - block.start, size, offset, queueOffset)
     }
     const record = Buffer.allocUnsafe(size)
-    const copied = reader.copy(offset, size, record, 0, pins)
+    const copied = chosen.copy(offset, size, record, 0)
     return copied && check.holds(record, 0, size, offset, queueOffset)
   }
 
@@ -491,7 +491,7 @@ export class GetResult {
     const { chosen, clientSizes, deps } = this
     this.bytes = 0
     for (let i = 0; i < this.count; i++) {
-      clientSizes[i] = clientSize(deps, chosen.offsetOf(i), chosen.sizeOf(i), chosen.pins)
+      clientSizes[i] = clientSize(deps.checked, chosen, chosen.offsetOf(i), chosen.sizeOf(i))
       this.bytes += clientSizes[i]!
     }
     this.finish(this.count === 0 ? 'NO_MATCHED_MESSAGE' : 'FOUND')

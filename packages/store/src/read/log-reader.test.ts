@@ -30,7 +30,7 @@ test('reads a range that has the tail in its middle and the padding of the file 
     tail,
     written: () => written,
   })
-  reader.noteDemand(ReadFor.service, 0, 1 << 20)
+  reader.noteDemand(ReadFor.service, { from: 0, to: 1, bytes: 1 << 20, reads: 1 })
   // The cached block ends where the log ended at the start of the store.
   await reader.fetch(0, written)
   const chunk = tail.room(written, 200, 0)

@@ -1,9 +1,11 @@
 import { assert, copyBytes } from '@apogee/base'
-import { type Clock, type DiskError, DiskFailure, type FileRange } from '@apogee/env'
+import type { Clock, DiskError, FileRange } from '@apogee/env'
 import { type LogFiles, notInLog } from '../commit-log/log-files.ts'
 import type { Tail } from '../commit-log/tail.ts'
+import { READ_HANGS } from '../schedule/hung-reads.ts'
+import { type DiskSpeed, gapWorthReading } from '../schedule/read-costs.ts'
 import { ReadFor, type ReadOwner } from '../schedule/read-owner.ts'
-import { DenseRegions } from './dense-regions.ts'
+import { type Demand, DenseRegions } from './dense-regions.ts'
 import { type LogFileSource, readLogFile, readLogFileInTurn } from './log-file-reads.ts'
 
 /**
@@ -11,15 +13,12 @@ import { type LogFileSource, readLogFile, readLogFileInTurn } from './log-file-r
  * too.
  */
 export const LOAD_ATTEMPTS_MAX = 4
-/** Records at most this far apart are read together. Such a gap contains no whole page, so it costs the device nothing. */
-export const GAP_MAX = 4095
-/** The most bytes of such a read, unless a single record is larger. */
+/** The most bytes of a read of several records. */
 export const RUN_MAX: number = 512 << 10
 /** The most reads that one turn at the disk starts. */
 export const TURN_READS_MAX = 32
-
-/** The failure of a load whose read hangs. It is no damage, so nothing is repaired or skipped because of it. */
-export const READ_HANGS: DiskError = new DiskFailure('EAGAIN', 'read', 'commitlog')
+/** Blocks that are read ahead, so that a disk with a long latency works on several at a time. */
+const AHEAD_BLOCKS = 4
 
 /** A part of the log that was read from disk: bytes [start, start + valid). While it is pinned, it is not reused. */
 export class LogBlock {
@@ -99,12 +98,6 @@ export class LogReader {
     return size > 0 && (offset % fileSize) + size <= fileSize && offset + size <= this.written()
   }
 
-  /** Returns the pinned block that contains all of [offset, offset + size), or `null` when no single block does. */
-  blockOf(offset: number, size: number, pins: LogBlock[]): LogBlock | null {
-    const block = findPinned(pins, offset)
-    return block !== null && offset + size <= block.start + block.valid ? block : null
-  }
-
   /** Whether `copy` would succeed now. */
   holds(offset: number, size: number, pins: LogBlock[]): boolean {
     for (let at = offset; at < offset + size; ) {
@@ -146,9 +139,13 @@ export class LogReader {
     return hung.size > 0 && hung.mayHang(this.rangeOf(offset, size))
   }
 
-  /** Notes that a consumer wants `bytes` of records near `offset`; see DenseRegions. */
-  noteDemand(owner: ReadOwner, offset: number, bytes: number): void {
-    this.regions.noteDemand(owner.name, offset, bytes, this.deps.clock.monotonicMs())
+  speedOf(owner: ReadOwner): DiskSpeed {
+    return this.deps.reads.costs.speedOf(owner)
+  }
+
+  noteDemand(owner: ReadOwner, demand: Readonly<Demand>): void {
+    const gap = gapWorthReading(this.speedOf(owner))
+    this.regions.noteDemand(owner.name, gap, demand, this.deps.clock.monotonicMs())
   }
 
   /**
@@ -259,7 +256,7 @@ export class LogReader {
         })
       // Timers and retries are often read in the order of the log. Queries are not.
       if (owner === ReadFor.service && offset < this.tailStart())
-        this.noteDemand(owner, offset, size)
+        this.noteDemand(owner, { from: offset, to: offset + size, bytes: size, reads: 1 })
       if (this.cachedEnd(offset, offset + size) >= offset + size) load()
       else this.deps.reads.run(owner, load)
     })
@@ -316,22 +313,31 @@ export class LogReader {
     }
     const block = owner.purpose === 'query' ? null : this.readCached(owner, start)
     if (block === null) return null
-    const next = start + this.options.blockSize
-    const isWhole = next + this.options.blockSize <= this.written()
-    if (isWhole && this.blockStart(next) === next && !this.blocks.has(next)) {
-      // The read ahead must not take the place of the block that the caller is about to pin.
-      block.pins++
-      this.readCached(owner, next)
-      block.pins--
-    }
+    // The read ahead must not take the place of the block that the caller is about to pin.
+    block.pins++
+    this.readAhead(owner, start)
+    block.pins--
     return block
+  }
+
+  /** Waits until several blocks are missing, because waking a thread costs as much as a read from the page cache. */
+  private readAhead(owner: ReadOwner, start: number): void {
+    const { blockSize } = this.options
+    if (this.blocks.has(start + blockSize) && this.blocks.has(start + 2 * blockSize)) return
+    for (let ahead = 1; ahead <= AHEAD_BLOCKS; ahead++) {
+      const next = start + ahead * blockSize
+      if (this.blockStart(next) !== next || next + blockSize > this.written()) return
+      if (this.blocks.has(next)) continue
+      if (ahead > 1 && this.deps.reads.isFull(owner)) return
+      if (this.readCached(owner, next) === null) return
+    }
   }
 
   /** Returns `null` when the block is not worth reading, or all cached blocks are in use. */
   private readCached(owner: ReadOwner, start: number): LogBlock | null {
     const nowMs = this.deps.clock.monotonicMs()
     const isWanted =
-      this.regions.wantsBlock(owner.name, start, nowMs) &&
+      this.regions.wantsBlock(owner.name, gapWorthReading(this.speedOf(owner)), start, nowMs) &&
       !this.mayHang(start, this.options.blockSize)
     const block = isWanted ? this.free() : null
     if (block === null) return null
@@ -372,7 +378,9 @@ export class LogReader {
 
   private free(): LogBlock | null {
     const { blockSize, blocksMax } = this.options
-    if (this.blocks.size < blocksMax) return new LogBlock(Buffer.allocUnsafeSlow(blockSize))
+    // A read thread fills shared memory directly.
+    if (this.blocks.size < blocksMax)
+      return new LogBlock(Buffer.from(new SharedArrayBuffer(blockSize)))
     for (const block of this.blocks.values()) {
       if (block.pins > 0 || block.loading) continue
       this.blocks.delete(block.start)
@@ -387,7 +395,7 @@ export class LogReader {
  * Returns the pinned block that contains `offset`. There can be two blocks with one start if the log has grown since the
  * first was read.
  */
-function findPinned(pins: LogBlock[], offset: number): LogBlock | null {
+export function findPinned(pins: LogBlock[], offset: number): LogBlock | null {
   for (const block of pins) {
     if (offset >= block.start && offset < block.start + block.valid && !block.loading) return block
   }

@@ -1,4 +1,4 @@
-import { readInt16, readInt32, readInt64 } from '@apogee/base'
+import { getInt64, readInt16, readInt32, WordCache } from '@apogee/base'
 import {
   bodySizeOffset,
   inspectRecord,
@@ -35,6 +35,7 @@ export class RecordCheck {
   private anyTopic = false
   private readonly checked: CheckedRanges
   private readonly view = new RecordView()
+  private readonly words = new WordCache()
 
   constructor(checked: CheckedRanges) {
     this.checked = checked
@@ -57,29 +58,29 @@ export class RecordCheck {
     physicalOffset: number,
     queueOffset: number,
   ): boolean {
-    if (size < RECORD_MIN_SIZE || readInt32(buffer, at) !== size) return false
-    if (readInt64(buffer, at + RECORD_PHYSICAL_OFFSET) !== physicalOffset) return false
-    const magic = readInt32(buffer, at + RECORD_MAGIC)
+    const words = this.words.of(buffer)
+    if (size < RECORD_MIN_SIZE || words.getInt32(at) !== size) return false
+    if (getInt64(words, at + RECORD_PHYSICAL_OFFSET) !== physicalOffset) return false
+    const magic = words.getInt32(at + RECORD_MAGIC)
     if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) return false
     const end = at + size
-    const bodySizeAt = at + bodySizeOffset(readInt32(buffer, at + RECORD_SYS_FLAG))
+    const bodySizeAt = at + bodySizeOffset(words.getInt32(at + RECORD_SYS_FLAG))
     const bodyStart = bodySizeAt + 4
-    if (bodyStart > end || !isReadable(buffer, at, bodySizeAt)) return false
-    const bodyEnd = bodyStart + readInt32(buffer, bodySizeAt)
+    if (bodyStart > end) return false
+    const bodyEnd = bodyStart + words.getInt32(bodySizeAt)
     // Behind the body there must be room for the length fields of topic and properties.
     if (bodyEnd < bodyStart || bodyEnd + 4 > end) return false
     const isOfQueue =
       this.anyTopic ||
-      (readInt32(buffer, at + RECORD_QUEUE_ID) === this.queueId &&
-        readInt64(buffer, at + RECORD_QUEUE_OFFSET) === queueOffset)
-    if (!isOfQueue || !this.endHolds(buffer, bodyEnd, end, magic === RECORD_MAGIC_V2)) return false
-    return this.checksumsHold(buffer, at, end, physicalOffset)
-  }
-
-  /** Most records need no view. */
-  private checksumsHold(buffer: Uint8Array, at: number, end: number, offset: number): boolean {
+      (words.getInt32(at + RECORD_QUEUE_ID) === this.queueId &&
+        getInt64(words, at + RECORD_QUEUE_OFFSET) === queueOffset)
+    if (!isOfQueue) return false
     const { checked, view } = this
-    if (checked.has(offset) && trailerHolds(buffer, at, end)) return true
+    // The checksum comes before the end of the record is looked at, because it reads the memory in order.
+    const isWhole = checked.has(physicalOffset) && trailerHolds(buffer, at, end)
+    if (!this.endHolds(buffer, bodyEnd, end, magic === RECORD_MAGIC_V2)) return false
+    if (isWhole) return true
+    if (!isReadable(buffer, at, bodySizeAt)) return false
     return inspectRecord(buffer, at, end, view) === RECORD_OK && checked.holds(view, buffer)
   }
 

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { messageStoreDefaults } from '../options.ts'
 import type { GetResult } from '../read/get-message.ts'
@@ -11,7 +11,7 @@ const BODY = Buffer.alloc(1000, 'b')
 
 /** A backlog on disk in which one page hangs. */
 class WeakDisk {
-  readonly it: TestStore
+  it: TestStore
   readonly sent: Sent[] = []
   page = 0
   /** The reads that have touched the page. */
@@ -148,3 +148,42 @@ test('a disk that hangs everywhere gets a bounded number of reads and log lines'
   ok(reads < 200, `${reads} reads`)
   equal(it.events('read_hung').length, 8)
 })
+
+/** Reopens the store, so that its queues must be read from disk, where the files in `folder` hang. */
+async function reopenWithHung(folder: string): Promise<WeakDisk> {
+  const disk = await new WeakDisk(1).fill((i) => i % QUEUES, 0)
+  const { faults } = disk.it.world.disk
+  faults.clear()
+  await disk.it.close()
+  disk.it = new TestStore(disk.it.world, disk.it.store.options)
+  disk.it.store.open()
+  for (let queueId = 0; queueId < QUEUES; queueId++) disk.it.store.maxOffset('T', queueId)
+  faults.failWhen(
+    ({ kind, path }) => kind === 'read' && path.includes(folder) && ++disk.hangs > 0,
+    {
+      stallMs: HANG_MS,
+    },
+  )
+  return disk
+}
+
+for (const first of ['a pull', 'a synchronous lookup']) {
+  test(`a hung consume queue holds up only its readers and is not rebuilt, if ${first} finds it`, async () => {
+    const disk = await reopenWithHung('/consumequeue/T/0/')
+    const { it } = disk
+    const lookUp = (): number => it.store.positionOf('T', 0, 5)
+    if (first !== 'a pull') throws(lookUp, { code: 'EAGAIN' })
+    const [weak, other] = [disk.consume('group', 0), disk.consume('group', 1)]
+    await it.runFor(20_000)
+    throws(lookUp, { code: 'EAGAIN' })
+    deepEqual([weak.offset, other.count, disk.hangs], [0, 400, 1])
+    ok(weak.hungPulls > 10 && weak.hungPulls <= 20, `${weak.hungPulls} repeated pulls`)
+    equal(it.events('read_hung').length, 1)
+
+    it.world.disk.faults.clear()
+    await it.runFor(HANG_MS)
+    deepEqual([weak.count, lookUp()], [400, disk.sent[5 * QUEUES]!.physicalOffset])
+    const warnings = it.logs.filter(({ level }) => level === 'warn' || level === 'error')
+    deepEqual(new Set(warnings.map(({ event }) => event)), new Set(['read_hung']))
+  })
+}

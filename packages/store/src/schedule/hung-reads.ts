@@ -1,10 +1,26 @@
-import { type Clock, coversPages, type FileRange, sharesPage, type Timer } from '@apogee/env'
+import {
+  type Clock,
+  coversPages,
+  type DiskError,
+  DiskFailure,
+  type DiskFile,
+  type FileRange,
+  sharesPage,
+  type Timer,
+} from '@apogee/env'
 
 /** Ticks are counted instead of time, so that a pause of the process makes no read look hung. */
 const TICK_MS = 1000
 const HUNG_TICKS = 4
 /** Further reads keep their share of the lane, so that a disk that hangs everywhere gets a bounded number of reads. */
 const HUNG_MAX = 128
+
+/** The failure of a read that hangs. It is no damage, so nothing is repaired or skipped because of it. */
+export const READ_HANGS: DiskError = new DiskFailure(
+  'EAGAIN',
+  'waiting for a hung read of',
+  'the store',
+)
 
 export interface WatchedRead extends FileRange {
   ticks: number
@@ -15,6 +31,8 @@ export interface WatchedRead extends FileRange {
 export class HungReads {
   /** Called when a read is found to hang, and again when it has returned. */
   onChange: (range: FileRange, isHung: boolean) => void = () => {}
+  /** A store that is starting has nobody else to serve, so it waits for its synchronous reads. */
+  isServing = false
   private readonly clock: Clock
   private readonly running = new Set<WatchedRead>()
   private readonly hung = new Set<WatchedRead>()
@@ -46,6 +64,21 @@ export class HungReads {
   mayHang(range: FileRange): boolean {
     for (const one of this.hung) if (sharesPage(range, one)) return true
     return false
+  }
+
+  /** Like DiskFile.readNow, but throws READ_HANGS instead of blocking the event loop for long. */
+  readNow(file: DiskFile, into: Uint8Array, length: number, position: number): number {
+    if (!this.isServing) return file.readNow(into, 0, length, position)
+    const read = { path: file.path, position, length, ticks: 0, onHung: () => {} }
+    if (this.wouldHang(read)) throw READ_HANGS
+    try {
+      return file.readNow(into, 0, length, position, () => this.ended(read))
+    } catch (error) {
+      if ((error as DiskError).code !== 'EINPROGRESS') throw error
+      this.hung.add(read)
+      this.onChange(read, true)
+      throw READ_HANGS
+    }
   }
 
   /** Runs `task` within a second. It paces the clients that ask for a hung place again. */

@@ -3,12 +3,16 @@ import type { Clock, DiskError, DiskFile, ReadLane, Timer } from '@apogee/env'
 import { DiskLoad } from './disk-load.ts'
 import { HungReads } from './hung-reads.ts'
 import { LoopShare } from './loop-share.ts'
+import { ReadCosts } from './read-costs.ts'
 import type { ReadOwner } from './read-owner.ts'
 import { OPERATION_BYTES, WaitingTurns } from './waiting-turns.ts'
 
 /** A lane starts no turn while this much is in flight. A sync may have to wait for all of it at the device. */
 const READS_MAX = 48
 const BYTES_MAX = 512 << 10
+/** The limit of the background lane while no sender has waited for a sync for QUIET_MS. */
+const QUIET_BYTES_MAX = 1280 << 10
+const QUIET_MS = 10_000
 /** Background work always gets this much, or fifty operations a second. */
 const FLOOR_BYTES_PER_SECOND = 2 << 20
 /** Reads that are in flight for half of the time cannot delay the median sync. */
@@ -34,13 +38,14 @@ class Lane {
   readonly waiting = new WaitingTurns()
   reads = 0
   bytes = 0
+  bytesMax = BYTES_MAX
 
   constructor(name: ReadLane) {
     this.name = name
   }
 
   get isFull(): boolean {
-    return this.reads >= READS_MAX || this.bytes >= BYTES_MAX
+    return this.reads >= READS_MAX || this.bytes >= this.bytesMax
   }
 }
 
@@ -57,10 +62,12 @@ export class ReadScheduler {
   readonly load: DiskLoad
   readonly loop: LoopShare
   readonly hung: HungReads
+  readonly costs: ReadCosts = new ReadCosts()
   private readonly clock: Clock
   private readonly backoff: Backoff
   private readonly urgent = new Lane('urgent')
   private readonly background = new Lane('background')
+  private readonly sendersWait: boolean
   private isDraining = false
   private resumeTimer: Timer | null = null
   private lateTimer: Timer | null = null
@@ -71,6 +78,7 @@ export class ReadScheduler {
     const slackMs = SLACK_MS[flushDiskType]
     const options = { floorBytesPerSecond: FLOOR_BYTES_PER_SECOND, keptShare: KEPT_SHARE, slackMs }
     this.clock = clock
+    this.sendersWait = flushDiskType === 'SYNC_FLUSH'
     this.backoff = new Backoff(options, clock.monotonicMs())
     this.loop = new LoopShare(coldReadShare, clock)
     this.hung = new HungReads(clock)
@@ -111,6 +119,11 @@ export class ReadScheduler {
     return new Promise((resolve) => this.run(owner, resolve))
   }
 
+  /** Whether the owner's lane has as much in flight as it may. */
+  isFull(owner: ReadOwner): boolean {
+    return this.laneOf(owner).isFull
+  }
+
   /** Charges an owner for work at the disk that costs as much as reading `bytes`. */
   charge(owner: ReadOwner, bytes: number, nowMs: number = this.clock.monotonicMs()): void {
     const cost = Math.max(bytes, OPERATION_BYTES)
@@ -149,7 +162,7 @@ export class ReadScheduler {
     // It only waits for the read that hangs there, and takes nothing from the disk.
     if (onHung === undefined && this.hung.wouldHang(watched))
       return file.read(into, 0, length, position, done, lane.name)
-    const ended: ReadDone = (error, bytesRead) => {
+    const ended = (error: DiskError | null, bytesRead: number, costMs?: number): void => {
       const nowMs = this.clock.monotonicMs()
       leaveLane()
       this.hung.ended(watched)
@@ -158,6 +171,8 @@ export class ReadScheduler {
       if (owner.isUrgent) done(error, bytesRead)
       else {
         this.readEndMs = nowMs
+        // A read that has hung says nothing about the rest of the disk.
+        if (error === null && watched.ticks < 2) this.costs.note(owner, length, costMs ?? busyMs)
         this.backoff.finished(startMs, busyMs, nowMs)
         this.loop.run(() => done(error, bytesRead), nowMs)
       }
@@ -187,8 +202,11 @@ export class ReadScheduler {
   }
 
   private mayStart(lane: Lane, nowMs: number): boolean {
+    if (lane === this.urgent) return !lane.isFull
+    const isQuiet = !this.sendersWait || nowMs - this.loop.lastMessageMs() >= QUIET_MS
+    lane.bytesMax = isQuiet ? QUIET_BYTES_MAX : BYTES_MAX
     if (lane.isFull) return false
-    if (lane === this.urgent || this.isDraining) return true
+    if (this.isDraining) return true
     return this.backoff.waitMs(nowMs) === 0 && this.loop.isFree(nowMs)
   }
 

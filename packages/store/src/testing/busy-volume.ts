@@ -66,13 +66,14 @@ export class BusyVolume {
   static async fill(
     options: Partial<MessageStoreOptions>,
     limits: typeof VOLUME = VOLUME,
+    quietEvery: number = QUIET_EVERY,
   ): Promise<BusyVolume> {
     const busy = new BusyVolume(options)
     const { it } = busy
     it.store.open()
     for (let i = 0; i < BACKLOG_MESSAGES; i++) {
-      const isQuiet = i % QUIET_EVERY === 0
-      const queueId = (isQuiet ? i / QUIET_EVERY : i) % QUEUES
+      const isQuiet = i % quietEvery === 0
+      const queueId = (isQuiet ? i / quietEvery : i) % QUEUES
       it.send({ topic: isQuiet ? 'quiet' : 'busy', queueId, body: BODY, keys: `key-${i}` })
       if (i % 1000 === 999) it.runUntilAcks(i + 1)
     }

@@ -146,8 +146,8 @@ class ProcessDiskFile implements DiskFile {
     return this.file.size()
   }
 
-  readNow(into: Uint8Array, offset: number, length: number, position: number): number {
-    return this.file.readNow(into, offset, length, position)
+  readNow(...call: Parameters<DiskFile['readNow']>): number {
+    return this.file.readNow(...call)
   }
 
   read(
