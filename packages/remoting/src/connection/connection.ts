@@ -95,6 +95,7 @@ const STALLED_LOAD = 1.5
  * whole chunk until the peer takes them.
  */
 const SMALL_OUTPUT = 8 * 1024
+const BULK_CHUNK_SIZE = 256 * 1024
 
 /** Pending output of a connection at which the one that is piped to it is paused. */
 export const PIPE_BYTES: number = 2 * 1024 * 1024
@@ -563,12 +564,14 @@ export class Connection {
   }
 
   private reserveNew(bytes: number): Buffer {
+    // More output is likely to follow in a turn that has filled a chunk, and one large write costs less than several.
+    const wanted = this.outputEnd > 0 ? Math.max(bytes, BULK_CHUNK_SIZE) : bytes
     if (this.outputEnd > 0) {
       if (this.isOpen) this.sendChunk()
       else this.outputEnd = 0
     }
     this.chunk?.release()
-    this.chunk = this.host.pool.take(bytes)
+    this.chunk = this.host.pool.take(wanted)
     return this.chunk.buffer
   }
 
