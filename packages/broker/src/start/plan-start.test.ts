@@ -26,8 +26,8 @@ const CHOSEN = { brokerId: 1, isChosen: true }
 const ALWAYS: readonly StartStep[] = [
   'openIdentity',
   'giveUpSlaveOffsets',
-  'recordStart',
   'recoverTopics',
+  'recordStart',
   'importTimers',
   'rewindReturned',
   'saveTimers',
@@ -135,7 +135,7 @@ const BEFORE: [StartStep, ...StartStep[]][] = [
   ['recoverTail', 'giveUpRepairs', 'repairQueueBounds', 'recordStart', 'foundReplicaSet'],
   ['giveUpRepairs', 'advanceQueues', 'recoverTopics'],
   ['repairQueueBounds', 'advanceQueues'],
-  ['advanceQueues', 'boundOffsets'],
+  ['advanceQueues', 'recoverTopics', 'boundOffsets'],
   ['recordStart', 'saveState'],
   ['recoverTopics', 'recordRole'],
   ['importTimers', 'rewindReturned'],

@@ -97,10 +97,10 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     repairQueueBounds: isMaster && facts.lacksQueueBounds,
     // After the steps above, which can extend the log and replace the tables.
     advanceQueues: isMaster || isFounder,
-    // After advanceQueues: the offsets of the broker's services are its input.
+    recoverTopics: true,
+    // After advanceQueues, whose input are the offsets of the broker's services, and recoverTopics, which empties queues.
     boundOffsets: isMaster,
     recordStart: true,
-    recoverTopics: true,
     // Before rewindReturned, which lowers the timers' progress.
     importTimers: true,
     rewindReturned: true,
