@@ -99,9 +99,10 @@ export class Oracle {
     if (this.awaitsReport)
       this.violate({ rule: 'truth', text: 'a loss is not reported' }, [...this.destroyed].join())
     for (const replica of brokers) {
-      const [own, masters] = [replica, this.scene.masterOf(replica.brokerName)!].map((one) =>
-        this.inLog(one),
-      )
+      const master = this.scene.masterOf(replica.brokerName)!
+      // A standby must have the whole log. A slave may keep less, as long as no group needs the rest.
+      if (replica.hasExpiredEarly && replica.site === master.site) continue
+      const [own, masters] = [replica, master].map((one) => this.inLog(one))
       const lacking = protectedMessages.filter(({ name }) => masters!.has(name) && !own!.has(name))
       this.demandNone(
         { rule: 'truth', text: 'a replica without findings lacks messages' },

@@ -131,6 +131,7 @@ describe('a standby is ready only if it can take over', () => {
   history('masters+standby', 'filled', ['switch to b, and kill a standby when the writes stop'])
   history('raft+standby', 'switched', ['stop a1', 'stop a2', 'switch to a'])
   history('sync+standby', 'switched', ['shorten the retention of a1 for a while'])
+  history('sync+standby', 'switched', ['shorten the retention of a1 for a while', 'switch to a'])
   history('sync+standby', 'switched', ['delete config of b0'])
   history('raft+standby', 'switched', ['give a0 an empty volume', 'switch to a'])
   history('witness+standby', 'switched', ['give a0 an empty volume', 'switch to a'])
@@ -149,4 +150,13 @@ describe('the old site rejoins after a disaster', () => {
   history('raft+standby', 'after a disaster', ['send', 'delete the last log file of b0'])
   history('witness+standby', 'after a disaster', ["give a0 a copy of its peer's store"])
   history('sync+standby', 'after a disaster', ['recreate the topic', 'delete commitlog of b0'])
+})
+
+describe('offsets are bounded after the queues of a deleted topic were removed', () => {
+  history('single', 'aged', ['kill a0', 'put back the older commitlog of a0'])
+})
+
+describe('reads that hang skip nothing, and are not taken for damage', () => {
+  history('single', 'filled', ['restart a0, and consume while reads of its consumequeue hang'])
+  history('async', 'filled', ['restart a0, and consume while reads of its commitlog hang'])
 })

@@ -19,6 +19,8 @@ export class Server extends BrokerProcess {
   snapshot: { readonly volume: Volume; readonly lockId: string } | null = null
   /** The path whose volume is not mounted. */
   unmounted: string | null = null
+  /** Whether the operator has let messages expire here that the other replicas keep. */
+  hasExpiredEarly = false
   /** The operator's changes of the store since the last start. */
   readonly changes: string[] = []
   /** The next start is killed when it has saved this many files; 0 for never. */

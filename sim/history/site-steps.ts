@@ -160,6 +160,7 @@ function unreadySteps(name: string): Step[] {
           scene.world.clock.jumpWall(2 * HOUR_MS)
           await scene.sleep(6000)
           server.services?.store.deleteExpiredNow()
+          server.hasExpiredEarly = true
           await scene.sleep(500)
         })
         await setConfig(history, 'fileReservedTime', '72')

@@ -152,6 +152,10 @@ const CLUSTER_STEPS: readonly Step[] = [
   { text: 'follow the advice', kind: 'advice', perform: (history) => followAdvice(history, false) },
 ]
 
+const STALLS_MS: Readonly<Record<string, number>> = { 'are slow': 500, hang: 20_000 }
+const STALL_AFTER_MS = 2000
+const STALL_FOR_MS = 5000
+
 function processSteps(name: string, hasPeers: boolean): Step[] {
   const isDown = ({ scene }: History): boolean => scene.server(name).isDown
   const isRunning = (history: History): boolean => !isDown(history)
@@ -206,7 +210,34 @@ function processSteps(name: string, hasPeers: boolean): Step[] {
         ),
     },
     ...(hasPeers ? [isolation] : []),
+    ...['commitlog', 'consumequeue'].flatMap((folder) =>
+      Object.keys(STALLS_MS).map((how) => stallStep(name, folder, how)),
+    ),
   ]
+}
+
+/** After a restart, the messages are read from the disk. */
+function stallStep(name: string, folder: string, how: string): Step {
+  return {
+    text: `restart ${name}, and consume while reads of its ${folder} ${how}`,
+    kind: 'stall',
+    isPossible: ({ scene }) => !scene.server(name).isDown && !scene.server(name).isWitness,
+    async perform(history) {
+      const { scene } = history
+      const server = scene.server(name)
+      await scene.whileStopped(server, () => {})
+      await scene.sleep(STALL_AFTER_MS)
+      const { clock } = scene.world
+      const untilMs = clock.monotonicMs() + STALL_FOR_MS
+      server.host.disk.faults.failWhen(
+        ({ kind, path }) =>
+          kind === 'read' && path.includes(`/${folder}/`) && clock.monotonicMs() < untilMs,
+        { stallMs: STALLS_MS[how]! },
+      )
+      await history.consume()
+      await scene.sleep(STALL_FOR_MS + STALLS_MS[how]!)
+    },
+  }
 }
 
 /** A start saves its conclusions one file at a time. These steps act only together with a later one. */
