@@ -20,6 +20,7 @@ import { compressedBacklog } from './scenarios/compressed-backlog.ts'
 import { contention } from './scenarios/contention.ts'
 import { convert } from './scenarios/convert.ts'
 import { dedup } from './scenarios/dedup.ts'
+import { denseBacklog, slowDisks } from './scenarios/disk-reads.ts'
 import { everydayScenarios } from './scenarios/everyday.ts'
 import { fixedRateScenarios } from './scenarios/fixed-rate.ts'
 import { grpcIdle } from './scenarios/grpc-idle.ts'
@@ -50,6 +51,8 @@ const scenarios: readonly Scenario[] = [
   sendSync,
   batches,
   backlog,
+  denseBacklog,
+  slowDisks,
   production,
   security,
   dedup,
@@ -95,7 +98,8 @@ Options:
   --turn S            length of a turn, where candidates alternate within a round (1)
   --warmup S          unmeasured load before a run (2), or one warm-up step with turns or Java clients (15)
   --jvm-warmup S      load that a JVM gets before the first round; with turns or Java clients, the limit (40)
-  --shapes LIST       which loads of the send, queues, scale and contention scenarios to measure, such as 1x64,16x4 (all)
+  --shapes LIST       which loads of the send, queues, scale, slow-disks and contention scenarios to measure,
+                      such as 1x64,16x4 (all)
   --phases LIST       which phases of the scale, contention and standby scenarios to run, such as reconnect,idle (all)
   --ceilings          also measure Apogee without some required work (see bench/README.md)
   --pin               server on core 0, load on core 1 (needs taskset)

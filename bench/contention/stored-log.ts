@@ -41,7 +41,7 @@ export async function createStoredTopics(address: string): Promise<void> {
   )
 }
 
-function templatesOf({ name, queues }: Topic, bodySize: number): SendTemplate[] {
+export function templatesOf({ name, queues }: Topic, bodySize: number): SendTemplate[] {
   return sendTemplates({ topicPrefix: name, topics: 1, queues, bodySize, form: 'binary' })
 }
 
@@ -87,7 +87,8 @@ export function sendLarge(
   return sendAll(address, templates, Math.ceil(totalBytes / bytes), bytes, inFlight)
 }
 
-async function sendAll(
+/** Sends `count` messages from the templates in turn. Returns the number that the broker rejected. */
+export async function sendAll(
   address: string,
   templates: readonly SendTemplate[],
   count: number,
