@@ -25,6 +25,8 @@ const PLAN: Readonly<Record<string, string>> = {
   // A longer run would need more disk space.
   batches: '--warmup 10 --seconds 2',
   backlog: '--seconds 1.5 --jvm-warmup 20 --rounds 3',
+  'dense-backlog': '--rounds 9',
+  'slow-disks': '--rounds 3',
   proxy: '--shapes 1x64 --warmup 10 --jvm-warmup 60 --seconds 3',
   // Each round is one client.
   'raft-outage': '--rounds 10',

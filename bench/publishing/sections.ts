@@ -81,6 +81,31 @@ A RocketMQ consumer pulls each queue separately, so on many queues it needs abou
   },
 ]
 
+export const DENSE_BACKLOG: Section = {
+  heading: 'Backlogs, compared with earlier releases',
+  text: `The reader only counts its messages, which come from the page cache. 0.7.0 does not verify them. CPU time is per message.`,
+  workloads: [['16 queues', 'dense-backlog', 'dense']],
+  columns: [
+    ['Messages/s', 'perSecond'],
+    ['CPU, µs', 'cpuMicros'],
+  ],
+  candidates: { apogee: PRODUCTS.apogee, '0.7.0': 'Apogee 0.7.0' },
+}
+
+/** Returns the table of `slow-disks`, with one column for each release. */
+export function slowDisks(results: Results): string {
+  const shapes = new Set(samplesOf(results, 'slow-disks', 'apogee').map(({ shape }) => shape))
+  const rows = [...shapes].map((shape) => [
+    `${shape} (\`slow-disks\`)`,
+    ...['apogee', '0.9.0', '0.8.0'].map((name) =>
+      withSpread(figureOf(results, ['slow-disks', shape, 'tookMs'], name)),
+    ),
+  ])
+  if (rows.length === 0) return ''
+  const text = `On a [modeled disk](../../bench/README.md#the-disk-read-scenarios), \`1in20-5ms\` is a topic with one message in 20 of the log, and a latency of 5 ms.`
+  return `${text}\n\n${table(['Time for the backlog, ms', PRODUCTS.apogee, '0.9.0', '0.8.0'], rows)}`
+}
+
 export const PROXY: Section = {
   heading: 'Remoting through a proxy',
   text: `The load sends to one Apogee master: directly, through Apogee's [proxy](addresses.md#one-address), and through Apache's in cluster mode.

@@ -5,7 +5,7 @@ import { everyday } from './everyday.ts'
 import { rounded, table, withSpread } from './markdown.ts'
 import { provenance } from './provenance.ts'
 import { type Figure, figureOf, hasFailed, hasResult, type Source, samplesOf } from './results.ts'
-import { APPLICATIONS, PROXY, sections } from './sections.ts'
+import { APPLICATIONS, DENSE_BACKLOG, PROXY, sections, slowDisks } from './sections.ts'
 import {
   MEMORY,
   PRODUCTION,
@@ -139,6 +139,8 @@ export function performanceBlocks(results: Results): Record<string, string> {
     machine: provenance(results),
     applications: sections(results, APPLICATIONS),
     contention: contention(results),
+    'dense-backlog': sections(results, [DENSE_BACKLOG]),
+    'slow-disks': slowDisks(results),
     everyday: everyday(results),
     proxy: sections(results, [PROXY]),
     throughput: comparison(results, 'Messages per second', WORKLOADS),

@@ -123,8 +123,20 @@ async function runDense(options: BenchOptions, samples: Samples): Promise<Outcom
     }
   }
   const goals = [
-    ['perSecond', { measure: 'rate', unit: '/s', atLeast: 1, aim: 1, better: 'higher' }],
-    ['cpuMicros', { measure: 'CPU time', unit: 'µs', atLeast: 1.3, aim: 1, better: 'lower' }],
+    [
+      'perSecond',
+      { measure: 'dense backlog, against 0.7.0', unit: '/s', atLeast: 1, aim: 1, better: 'higher' },
+    ],
+    [
+      'cpuMicros',
+      {
+        measure: 'CPU time for it, against 0.7.0',
+        unit: 'µs',
+        atLeast: 1.3,
+        aim: 1,
+        better: 'lower',
+      },
+    ],
   ] as const
   const rows = goals.map(([value, goal]) =>
     rowOf(goal, samples.median('apogee', 'dense', value), samples.median('0.7.0', 'dense', value)),
@@ -164,7 +176,13 @@ async function runSlowDisks(options: BenchOptions, samples: Samples): Promise<Ou
   }
   const rows = cases.map(({ shape }) => {
     const tookMs = (name: string): number => samples.median(name, shape, 'tookMs')!
-    const goal = { measure: shape, unit: 'ms', atLeast: 1.25, aim: 1, better: 'lower' } as const
+    const goal = {
+      measure: `backlog ${shape}, against the better release`,
+      unit: 'ms',
+      atLeast: 1.25,
+      aim: 1,
+      better: 'lower',
+    } as const
     return rowOf(goal, tookMs('apogee'), Math.min(...releases.map(tookMs)))
   })
   return { rows, notes: [`the reference is the better of ${releases.join(' and ')}`] }
