@@ -8,12 +8,12 @@ const PAGE = 4096
 
 test('a timer message in a hung place holds up no other, and is delivered once it is readable', async () => {
   const world = new BrokerWorld(1, {})
-  await world.start()
+  const { store } = (await world.start()).services!
   const user = world.client('10.0.0.2')
   const names = ['before', 'weak', 'after', 'later']
   let weakPage = 0
   for (const name of names) {
-    const end = world.broker.services.store.maxPhysicalOffset
+    const end = store.maxPhysicalOffset
     if (name === 'weak') weakPage = Math.ceil(end / PAGE) * PAGE
     const properties: [string, string][] = [['TIMER_DELAY_SEC', name === 'later' ? '90' : '60']]
     await world.send(user, 'orders', name.padEnd(3 * PAGE), { properties })

@@ -102,9 +102,26 @@ test('purposes share by cost, and so do the groups within one', () => {
   deepEqual(Object.fromEntries(shares), { large: 0.25, small: 0.25, replica: 0.5 })
 })
 
+test('more background reads are in flight while no sender waits for a sync', () => {
+  const started = (isSyncing: boolean): number => {
+    const { file, reads } = setUp()
+    let count = 0
+    if (isSyncing) reads.synced(1)
+    for (let i = 0; i < 10; i++) {
+      reads.run(ReadFor.backup, () => {
+        count++
+        reads.read(ReadFor.backup, file, LARGE.subarray(0, 256 << 10), 0, () => {})
+      })
+    }
+    return count
+  }
+  deepEqual([started(true), started(false)], [2, 5])
+})
+
 test('an urgent owner does not wait for background reads that hang', () => {
   const { reads } = setUp()
   const ran: string[] = []
+  reads.synced(1)
   reads.read(ReadFor.backup, hung, LARGE, 0, () => {})
   reads.run(group('lagging'), () => ran.push('lagging'))
   reads.run(ReadFor.write, () => ran.push('write'))
@@ -120,6 +137,7 @@ test('a turn that can be dropped is dropped after its wait, or when the store cl
       () => events.push(`${name} ran`),
       () => events.push(`${name} late`),
     )
+  reads.synced(1)
   reads.read(ReadFor.backup, hung, LARGE, 0, () => {})
   ask('first')
   sim.runFor(TURN_WAIT_MS - 1)

@@ -73,6 +73,7 @@ export class ReadScheduler {
   private lateTimer: Timer | null = null
   /** When the last background read ended. */
   private readEndMs = Number.NEGATIVE_INFINITY
+  private syncEndMs = Number.NEGATIVE_INFINITY
 
   constructor({ coldReadShare, flushDiskType }: ReadSchedulerOptions, clock: Clock) {
     const slackMs = SLACK_MS[flushDiskType]
@@ -88,6 +89,7 @@ export class ReadScheduler {
   /** Must be called with the duration of each sync of the commit log. */
   readonly synced = (tookMs: number): void => {
     const nowMs = this.clock.monotonicMs()
+    this.syncEndMs = nowMs
     this.backoff.observe(tookMs, nowMs)
     this.load.noteSync(tookMs, nowMs)
   }
@@ -203,7 +205,7 @@ export class ReadScheduler {
 
   private mayStart(lane: Lane, nowMs: number): boolean {
     if (lane === this.urgent) return !lane.isFull
-    const isQuiet = !this.sendersWait || nowMs - this.loop.lastMessageMs() >= QUIET_MS
+    const isQuiet = !this.sendersWait || nowMs - this.syncEndMs >= QUIET_MS
     lane.bytesMax = isQuiet ? QUIET_BYTES_MAX : BYTES_MAX
     if (lane.isFull) return false
     if (this.isDraining) return true
