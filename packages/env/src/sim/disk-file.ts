@@ -9,7 +9,7 @@ import type { ThreadKind, Volume } from './volume.ts'
 /** See DiskFile.readNow. */
 const HUNG_MS = 3000
 
-type ReadDone = (error: DiskError | null, bytesRead: number) => void
+type ReadDone = (error: DiskError | null, bytesRead: number, costMs?: number) => void
 
 /** An open file of a simulated disk. */
 export class SimDiskFile implements DiskFile {
@@ -58,12 +58,16 @@ export class SimDiskFile implements DiskFile {
     if (this.refuses('read', (error) => done(error, 0))) return
     const call = this.engine.start('read', this.path, position, length)
     const stallMs = call.fault?.stallMs ?? 0
-    const durationMs = (volume: Volume): number =>
-      volume.read(this.inode, position, length, call.delayMs - stallMs) + stallMs
+    let costMs: number | undefined
+    const durationMs = (volume: Volume): number => {
+      const tookMs = volume.read(this.inode, position, length, call.delayMs - stallMs) + stallMs
+      costMs = tookMs / volume.busyThreads(lane ?? 'pool')
+      return tookMs
+    }
     this.later(lane ?? 'pool', call.delayMs, durationMs, () => {
       const error = this.engine.failure(call, this.path)
       const count = error === null ? this.inode.read(into, offset, length, position) : 0
-      return () => done(error, count)
+      return () => done(error, count, costMs)
     })
   }
 

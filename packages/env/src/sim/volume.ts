@@ -7,6 +7,7 @@ const PAGE_SIZE = 4096
 const BURST_MS = 10
 /** A call that needs only the page cache takes this long. */
 const CACHED_MS = 0.02
+const THREADS = { pool: 4, urgent: 1, background: 4 }
 
 export interface VolumeLimits {
   readonly bytesPerSecond: number
@@ -35,9 +36,9 @@ export class Volume {
   private readonly limits: VolumeLimits
   private readonly clock: Clock
   private readonly threads: Readonly<Record<ThreadKind, Threads>> = {
-    pool: { free: 4, waiting: new RingQueue() },
-    urgent: { free: 1, waiting: new RingQueue() },
-    background: { free: 4, waiting: new RingQueue() },
+    pool: { free: THREADS.pool, waiting: new RingQueue() },
+    urgent: { free: THREADS.urgent, waiting: new RingQueue() },
+    background: { free: THREADS.background, waiting: new RingQueue() },
   }
   /** The pages that were read or written since `dropCache`; null while all pages are cached. */
   private cached: WeakMap<Inode, Set<number>> | null = null
@@ -51,6 +52,10 @@ export class Volume {
 
   dropCache(): void {
     this.cached = new WeakMap()
+  }
+
+  busyThreads(kind: ThreadKind): number {
+    return THREADS[kind] - this.threads[kind].free
   }
 
   /** Runs `work` once a thread is free. It must call `release` when the call ends. */

@@ -119,7 +119,9 @@ export class ChosenRecords {
       for (i++; i < this.count; i++) {
         const gap = this.offsetOf(i) - end
         const nextEnd = this.offsetOf(i) + this.sizeOf(i)
-        if (gap < 0 || gap > gapMax || nextEnd - start > RUN_MAX) break
+        // Other reads wait for a long one at the device, so real gaps are bridged only within the size of a block.
+        const runMax = gap > GAP_MIN ? reader.blockSize : RUN_MAX
+        if (gap < 0 || gap > gapMax || nextEnd - start > runMax) break
         if (reader.mayHang(start, nextEnd - start)) break
         end = nextEnd
       }

@@ -79,6 +79,10 @@ export class LogReader {
     this.regions = new DenseRegions(options.blockSize)
   }
 
+  get blockSize(): number {
+    return this.options.blockSize
+  }
+
   /** Returns the oldest offset in memory. */
   tailStart(): number {
     return this.tail.startOr(Number.MAX_SAFE_INTEGER)
@@ -328,7 +332,7 @@ export class LogReader {
       const next = start + ahead * blockSize
       if (this.blockStart(next) !== next || next + blockSize > this.written()) return
       if (this.blocks.has(next)) continue
-      if (ahead > 1 && this.deps.reads.isFull(owner)) return
+      if (ahead > 1 && !this.deps.reads.hasSpareRoom(owner)) return
       if (this.readCached(owner, next) === null) return
     }
   }

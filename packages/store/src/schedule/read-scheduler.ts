@@ -10,7 +10,7 @@ import { OPERATION_BYTES, WaitingTurns } from './waiting-turns.ts'
 /** A lane starts no turn while this much is in flight. A sync may have to wait for all of it at the device. */
 const READS_MAX = 48
 const BYTES_MAX = 512 << 10
-/** The limit of the background lane while no sender has waited for a sync for QUIET_MS. */
+/** The limit of the background lane while no sender or urgent reader has waited for the disk for QUIET_MS. */
 const QUIET_BYTES_MAX = 1280 << 10
 const QUIET_MS = 10_000
 /** Background work always gets this much, or fifty operations a second. */
@@ -73,7 +73,8 @@ export class ReadScheduler {
   private lateTimer: Timer | null = null
   /** When the last background read ended. */
   private readEndMs = Number.NEGATIVE_INFINITY
-  private syncEndMs = Number.NEGATIVE_INFINITY
+  /** When an urgent read, or a sync that senders wait for, last ended. */
+  private awaitedMs = Number.NEGATIVE_INFINITY
 
   constructor({ coldReadShare, flushDiskType }: ReadSchedulerOptions, clock: Clock) {
     const slackMs = SLACK_MS[flushDiskType]
@@ -89,7 +90,7 @@ export class ReadScheduler {
   /** Must be called with the duration of each sync of the commit log. */
   readonly synced = (tookMs: number): void => {
     const nowMs = this.clock.monotonicMs()
-    this.syncEndMs = nowMs
+    if (this.sendersWait) this.awaitedMs = nowMs
     this.backoff.observe(tookMs, nowMs)
     this.load.noteSync(tookMs, nowMs)
   }
@@ -121,9 +122,10 @@ export class ReadScheduler {
     return new Promise((resolve) => this.run(owner, resolve))
   }
 
-  /** Whether the owner's lane has as much in flight as it may. */
-  isFull(owner: ReadOwner): boolean {
-    return this.laneOf(owner).isFull
+  /** Whether the owner may start reads that nobody has asked for yet, without delaying anybody who waits. */
+  hasSpareRoom(owner: ReadOwner): boolean {
+    const lane = this.laneOf(owner)
+    return lane.bytesMax === QUIET_BYTES_MAX && !lane.isFull
   }
 
   /** Charges an owner for work at the disk that costs as much as reading `bytes`. */
@@ -170,8 +172,10 @@ export class ReadScheduler {
       this.hung.ended(watched)
       const busyMs = owner.isUrgent ? 0 : nowMs - Math.max(startMs, this.readEndMs)
       this.load.noteLatency(nowMs - startMs, busyMs, nowMs)
-      if (owner.isUrgent) done(error, bytesRead)
-      else {
+      if (owner.isUrgent) {
+        this.awaitedMs = nowMs
+        done(error, bytesRead)
+      } else {
         this.readEndMs = nowMs
         // A read that has hung says nothing about the rest of the disk.
         if (error === null && watched.ticks < 2) this.costs.note(owner, length, costMs ?? busyMs)
@@ -205,8 +209,7 @@ export class ReadScheduler {
 
   private mayStart(lane: Lane, nowMs: number): boolean {
     if (lane === this.urgent) return !lane.isFull
-    const isQuiet = !this.sendersWait || nowMs - this.syncEndMs >= QUIET_MS
-    lane.bytesMax = isQuiet ? QUIET_BYTES_MAX : BYTES_MAX
+    lane.bytesMax = nowMs - this.awaitedMs >= QUIET_MS ? QUIET_BYTES_MAX : BYTES_MAX
     if (lane.isFull) return false
     if (this.isDraining) return true
     return this.backoff.waitMs(nowMs) === 0 && this.loop.isFree(nowMs)
