@@ -109,7 +109,8 @@ for (const [version, program] of Object.entries(PROGRAMS)) {
       configure('Minio')
       await refused(DOWNLOAD, /^BACKUP_NOT_FOUND/m, 66)
       configure('Minio', 'misspelled')
-      for (const script of [UPLOAD, CHECK, DOWNLOAD]) await refused(script, /^BUCKET_NOT_FOUND/m)
+      await refused(UPLOAD, /^BUCKET_NOT_FOUND/m)
+      for (const script of [CHECK, DOWNLOAD]) await refused(script, /^BUCKET_NOT_FOUND/m, 66)
     })
 
     test('a refused request names its cause, and is not saved as damage', async () => {

@@ -467,7 +467,8 @@ require_backup() {
   [ -z "$newest" ] || return 0
   # rclone reports a missing bucket as a missing directory. Only the response tells them apart.
   rclone lsf "$remote" --dump responses 2>&1 >/dev/null | grep -o NoSuchBucket >"$work/errors" || :
-  [ ! -s "$work/errors" ] || fail "$(cause_of "$work/errors")"
+  # The exit code is the same, because a first upload may create the bucket.
+  [ ! -s "$work/errors" ] || fail "$(cause_of "$work/errors")" 66
   fail "BACKUP_NOT_FOUND: $remote contains no complete upload, or has another crypt password" 66
 }
 
