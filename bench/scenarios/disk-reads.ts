@@ -1,4 +1,4 @@
-// Compares the broker's side of reading a backlog with earlier releases: from the page cache, and from disks with a latency.
+// Compares the broker's reads of a backlog with those of earlier releases: from the page cache, and from slow disks.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { RELEASES } from '../../e2e/differential/compare.ts'

@@ -26,8 +26,9 @@ import { availableRecordsAt, type RecordPlaces, recordsAt } from './read/read-re
 import type { FetchCopy, LogPiece } from './repair/range-copies.ts'
 import { readAnew } from './repair/read-anew.ts'
 import type { LogReplication } from './replication/log-replication.ts'
-import { type FindLogUser, referenceText } from './retention/log-references.ts'
+import type { FindLogUser } from './retention/log-references.ts'
 import type { RetentionWatch } from './retention/retention-watch.ts'
+import { runtimeInfoOf } from './runtime-info.ts'
 import type { DiskLoad } from './schedule/disk-load.ts'
 import { ReadFor, type ReadOwner } from './schedule/read-owner.ts'
 import type { ReadScheduler } from './schedule/read-scheduler.ts'
@@ -67,7 +68,6 @@ export class MessageStore {
     this.configChecksums.open()
     this.parts.scrub.addCheck(this.configChecksums.verify)
     this.parts.writers.push((done) => void this.configChecksums.close().then(done))
-    this.parts.readDeps.reads.hung.isServing = true
     return this.parts.report
   }
 
@@ -268,14 +268,12 @@ export class MessageStore {
 
   /** Reads many records, as `readRecord` with a size does; see recordsAt. */
   readRecords(places: RecordPlaces): Promise<(Buffer | null)[]> {
-    const { files, readDeps } = this.openParts
-    return recordsAt({ ...readDeps, files }, places)
+    return recordsAt(this.openParts.readDeps, places)
   }
 
   /** Like `readRecords`, but does not wait for a read that hangs. Its records are `undefined`. */
   readAvailableRecords(places: RecordPlaces): Promise<(Buffer | null | undefined)[]> {
-    const { files, readDeps } = this.openParts
-    return availableRecordsAt({ ...readDeps, files }, places)
+    return availableRecordsAt(this.openParts.readDeps, places)
   }
 
   /**
@@ -574,17 +572,7 @@ export class MessageStore {
 
   /** Returns the store's part of the answer to Apache's GET_BROKER_RUNTIME_INFO (28). */
   runtimeInfo(): Map<string, string> {
-    const { files, log, maintenance, tailDispatcher } = this.openParts
-    const { cause } = maintenance.references
-    return new Map([
-      ...(cause === null ? [] : [['commitLogReferencedBy', referenceText(cause)] as const]),
-      ['commitLogMinOffset', String(files.minOffset)],
-      ['commitLogMaxOffset', String(log.appended)],
-      ['commitLogDiskRatio', String(maintenance.room.usedRatio())],
-      ['consumeQueueDiskRatio', String(maintenance.room.usedRatio())],
-      ['dispatchBehindBytes', String(log.appended - tailDispatcher.dispatched)],
-      ['flushBehindBytes', String(log.appended - log.flushed)],
-    ])
+    return runtimeInfoOf(this.openParts)
   }
 
   private readonly releaseResult = (result: GetResult): void => {

@@ -27,6 +27,8 @@ interface Engine {
   ) => { exports: { memory: { buffer: ArrayBuffer }; run: (size: number, crc: number) => number } }
 }
 
+declare const WebAssembly: Engine
+
 /** Has the contract of `rangeCrc`. */
 export type RangeCrc = (buffer: Uint8Array, start: number, end: number, before: number) => number
 
@@ -34,7 +36,7 @@ export type RangeCrc = (buffer: Uint8Array, start: number, end: number, before: 
 export function loadCrcKernel(tables: Int32Array): RangeCrc | null {
   let exports: InstanceType<Engine['Instance']>['exports']
   try {
-    const { Instance, Module } = Reflect.get(globalThis, 'WebAssembly') as unknown as Engine
+    const { Instance, Module } = WebAssembly
     exports = new Instance(new Module(moduleOf(kernel(), 2, 3))).exports
   } catch {
     // There is no engine, no SIMD, or too little address space. The caller uses zlib.

@@ -59,6 +59,7 @@ export function openStore(
     // A log that is gone together with its queues was deleted on purpose.
     if (absent !== null && hasQueueFiles(disk, options.root))
       parts.fileCheck.reportAbsent(absent, parts.queues)
+    parts.reads.hung.isServing = true
     return parts
   } catch (error) {
     lock.release()

@@ -197,6 +197,7 @@ function wireReads(
   return {
     badPlaces,
     checked,
+    files,
     repairs,
     reader,
     queues,

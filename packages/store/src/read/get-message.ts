@@ -4,6 +4,7 @@ import type { DiskError } from '@apogee/env'
 import { TRAILER_SIZE, withoutTrailer } from '@apogee/protocol'
 import { isBadPlace } from '../bad-place.ts'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
+import type { LogFiles } from '../commit-log/log-files.ts'
 import { type ConsumeQueue, QueueUnits } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { FILLER_SIZE } from '../consume-queue/layout.ts'
@@ -22,6 +23,7 @@ import { RecordCheck } from './record-check.ts'
 export interface ReadDeps {
   reader: LogReader
   checked: CheckedRanges
+  files: LogFiles
   reads: ReadScheduler
   queues: ConsumeQueues
   minPhysicalOffset: () => number
