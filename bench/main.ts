@@ -26,6 +26,7 @@ import { fixedRateScenarios } from './scenarios/fixed-rate.ts'
 import { grpcIdle } from './scenarios/grpc-idle.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
 import { integrity } from './scenarios/integrity.ts'
+import { masters } from './scenarios/masters.ts'
 import { memory } from './scenarios/memory.ts'
 import { pop } from './scenarios/pop.ts'
 import { production } from './scenarios/production.ts'
@@ -49,6 +50,7 @@ import { witness } from './scenarios/witness.ts'
 const scenarios: readonly Scenario[] = [
   sendAsync,
   sendSync,
+  masters,
   batches,
   backlog,
   denseBacklog,

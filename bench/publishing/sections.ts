@@ -158,3 +158,11 @@ export function sections(results: Results, wanted: readonly Section[]): string {
   })
   return paragraphs.join('\n\n')
 }
+
+export function masters(results: Results): string {
+  if (samplesOf(results, 'masters', 'apogee').length === 0) return ''
+  const [one, four] = ['1', '4'].map((shape) =>
+    withSpread(figureOf(results, ['masters', shape, 'perSecond'], 'apogee')),
+  )
+  return `In \`masters\`, each master is limited to a quarter of a core, and has 64 sends in flight.\nOne accepts ${one} sends a second, and four accept ${four}.`
+}

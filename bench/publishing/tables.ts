@@ -5,7 +5,7 @@ import { everyday } from './everyday.ts'
 import { rounded, table, withSpread } from './markdown.ts'
 import { provenance } from './provenance.ts'
 import { type Figure, figureOf, hasFailed, hasResult, type Source, samplesOf } from './results.ts'
-import { APPLICATIONS, DENSE_BACKLOG, PROXY, sections, slowDisks } from './sections.ts'
+import { APPLICATIONS, DENSE_BACKLOG, masters, PROXY, sections, slowDisks } from './sections.ts'
 import {
   MEMORY,
   PRODUCTION,
@@ -142,6 +142,7 @@ export function performanceBlocks(results: Results): Record<string, string> {
     'dense-backlog': sections(results, [DENSE_BACKLOG]),
     'slow-disks': slowDisks(results),
     everyday: everyday(results),
+    masters: masters(results),
     proxy: sections(results, [PROXY]),
     throughput: comparison(results, 'Messages per second', WORKLOADS),
     costs: comparison(results, 'Lower is better', COSTS),

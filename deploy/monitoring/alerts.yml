@@ -71,6 +71,16 @@ groups:
           description: "Look for CPU throttling and swapping. If the server saturates a core, spread the load over more brokers."
           runbook: docs/operating/performance.md
 
+      - alert: ApogeeMainThreadBusy
+        expr: apogee_broker_main_thread_utilization > 0.9
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The main thread of {{ $labels.node_id }} on {{ $labels.instance }} is busy {{ $value | humanizePercentage }} of the time."
+          description: "A broker uses only one core. If it is short of CPU, give it more. Otherwise add a group, and create the busiest topics on it."
+          runbook: docs/operating/performance.md#when-to-add-a-group
+
       - alert: ApogeeOpenFilesNearLimit
         expr: process_open_fds / process_max_fds > 0.8 and on (namespace, job, installation, instance) apogee_ready
         for: 5m

@@ -18,6 +18,7 @@ const STARVED_NS = 0.5e9
 const ONLY_IN_PROMTOOL = [
   'ApogeeBackupStale',
   'ApogeeLinkSlowsSends',
+  'ApogeeMainThreadBusy',
   'ApogeeRaftMembersCut',
   'ApogeeRaftSingleCopy',
   'ApogeeScrubOverdue',

@@ -52,6 +52,7 @@ const HEALTHY: Series = {
   [ofProcess('apogee_tls_certificate_expiry_timestamp_seconds')]: always(30 * 86_400),
   [of('apogee_access_refusals_total')]: rising(1),
   [of('apogee_broker_is_master')]: always(1),
+  [of('apogee_broker_main_thread_utilization')]: always(0.85),
   [of('apogee_broker_accepts_sends')]: always(1),
   [of('apogee_nameservers_configured')]: always(2),
   [of('apogee_nameservers_registered')]: always(2),
@@ -109,6 +110,7 @@ const FAULTS: Readonly<Record<string, readonly Series[]>> = {
   ApogeeBackupStale: [{ [BACKED_UP]: always(-25 * 3600) }, { [BACKED_UP]: '-90000x10 stale' }],
   ApogeeServerNotReady: [{ [READY]: then(1, 0) }],
   ApogeeEventLoopDelayed: [{ [ofProcess('nodejs_eventloop_lag_p99_seconds')]: then(0.02, 0.8) }],
+  ApogeeMainThreadBusy: [{ [of('apogee_broker_main_thread_utilization')]: then(0.85, 0.95) }],
   ApogeeOpenFilesNearLimit: [{ [ofProcess('process_open_fds')]: then(500, 850) }],
   ApogeeCertificateExpiring: [
     { [ofProcess('apogee_tls_certificate_expiry_timestamp_seconds')]: always(13 * 86_400) },

@@ -14,6 +14,8 @@ const STATE: MetricSection = {
     ...families('gauge', [], {
       apogee_broker_is_master:
         '1 if the broker is the active master, otherwise 0. It is 0 on a replaced master and on a Raft leader that has lost its quorum.',
+      apogee_broker_main_thread_utilization:
+        'Share of the last minute in which the thread that serves all requests was busy, from 0 to 1. It is 0 in the first minute.',
       apogee_broker_accepts_sends:
         '1 if the broker accepts sends, otherwise 0. It must be the master, have enough replicas and write permission, and not be draining or switching sites, and its disk must not be full, failing or overloaded.',
       apogee_nameservers_configured: 'Configured NameServers, after DNS resolution.',

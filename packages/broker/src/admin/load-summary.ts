@@ -2,12 +2,14 @@ import type { DiskLoadSummary, LoadSummary } from '@apogee/protocol'
 import { Action, type Caller } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import { type LinkLoadDeps, linkSummaries } from '../replication/link-load.ts'
+import type { BrokerStats } from '../stats/broker-stats.ts'
 
 const GROUPS_MAX = 5
 const HUNG_READS_MAX = 5
 
 export interface LoadSummaryDeps extends LinkLoadDeps {
   store: MessageStore
+  stats: BrokerStats
 }
 
 /** Summarizes the load on the disk and on the links to replicas. Names only groups that the caller may view. */
@@ -17,7 +19,8 @@ export function loadSummary(deps: LoadSummaryDeps, caller: Caller): LoadSummary 
     roundTripMs: rounded(link.roundTripMs),
     delayMs: rounded(link.delayMs),
   }))
-  return { disk: diskSummary(deps.store, caller), links }
+  const mainThreadUtilization = deps.stats.mainThread.lastMinute ?? undefined
+  return { disk: diskSummary(deps.store, caller), links, mainThreadUtilization }
 }
 
 function diskSummary({ diskLoad }: MessageStore, caller: Caller): DiskLoadSummary {

@@ -211,6 +211,8 @@ export class BrokerMetrics {
     const failures = this.refreshFailures + this.lag.failures
     yield this.one('apogee_metrics_refresh_failures_total', 'counter', {}, failures)
     yield this.one('rocketmq_send_to_dlq_messages_total', 'counter', {}, stats.sentToDlq)
+    const utilization = stats.mainThread.lastMinute ?? 0
+    yield this.one('apogee_broker_main_thread_utilization', 'gauge', {}, utilization)
     for (const [key, count] of requests.shedCounts) {
       const [lane = '', reason = ''] = key.split(' ')
       yield this.one('apogee_requests_shed_total', 'counter', { lane, reason }, count)

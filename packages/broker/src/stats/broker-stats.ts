@@ -2,6 +2,7 @@ import { GroupTable, type Steps } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { RatePeriod } from './rate-period.ts'
 import { RateRing } from './rate-ring.ts'
+import { ThreadUtilization } from './thread-utilization.ts'
 import { GroupCounters, type TopicCounters } from './topic-counters.ts'
 import { MINUTE_TICKS, TICK_SECONDS, WindowCounter } from './window-counter.ts'
 
@@ -52,6 +53,7 @@ export class BrokerStats {
   /** Messages pulled in the last minute, hour and day. */
   readonly brokerGet: WindowCounter = new WindowCounter()
   readonly totals: DayTotals = { yesterday: [0, 0], today: [0, 0] }
+  readonly mainThread: ThreadUtilization
   private readonly clock: Clock
   private readonly dayOf: (wallMs: number) => number
   private readonly groupCountersMax: number
@@ -66,6 +68,7 @@ export class BrokerStats {
 
   constructor(options: BrokerStatsOptions, deps: { clock: Clock }) {
     this.clock = deps.clock
+    this.mainThread = new ThreadUtilization(deps.clock)
     this.dayOf = options.dayOf ?? ((wallMs) => Math.floor(wallMs / 86_400_000))
     this.groupCountersMax = options.groupCountersMax ?? 200_000
     this.startedMs = deps.clock.wallMs()
@@ -214,6 +217,7 @@ export class BrokerStats {
     const nowMs = this.clock.monotonicMs()
     this.tick = this.currentTick()
     for (const ring of this.rings()) ring.sample(nowMs)
+    this.mainThread.sample(nowMs)
     const day = this.dayOf(this.clock.wallMs())
     if (day !== this.day) {
       this.day = day

@@ -55,10 +55,12 @@ export interface LinkLoadSummary {
   backlogBytes: number
 }
 
-/** Apogee only: the load on a broker's disk and replication links. */
+/** Apogee only: the load on a broker's disk, replication links and main thread. */
 export interface LoadSummary {
   disk: DiskLoadSummary
   links: LinkLoadSummary[]
+  /** The share of the last minute in which the main thread was busy; absent in the first minute. */
+  mainThreadUtilization?: number | undefined
 }
 export const LoadSummary: BodyCodec<LoadSummary> = record<LoadSummary>({
   disk: record<DiskLoadSummary>({
@@ -84,6 +86,7 @@ export const LoadSummary: BodyCodec<LoadSummary> = record<LoadSummary>({
       backlogBytes: long(),
     }),
   ),
+  mainThreadUtilization: optional(double()),
 })
 
 /** A broker's runtime info has a LoadSummary under this key. */

@@ -43,6 +43,7 @@ type CheckId =
   | 'disk'
   | 'disk-load'
   | 'link-load'
+  | 'cpu-load'
   | 'damage'
   | 'scrub'
   | 'retention'

@@ -9,6 +9,7 @@ import {
   sendRequest,
   signedClient,
 } from '@apogee/broker/testing'
+import type { Clock } from '@apogee/env'
 import { LOAD_SUMMARY_KEY } from '@apogee/protocol'
 import { AdminWorld, BROKER_1, NAMESRV } from '../../testing/admin-world.ts'
 import { examine } from './examine.ts'
@@ -220,4 +221,29 @@ test('slow syncs beside background reads name the readers and their limit', () =
 test('a broker without a load summary gets no check, and a malformed one is not ignored', () => {
   deepEqual(checkLoad('a', new Map()), [])
   equal(checkLoad('a', new Map([[LOAD_SUMMARY_KEY, '{"links":7}']]))[0]!.status, 'skipped')
+})
+
+test('a main thread that is busy for a minute is reported by doctor and a metric, until it has time again', async () => {
+  const world = new AdminWorld(1)
+  await world.startNameServer()
+  const node = world.node('10.0.0.1', { brokerName: 'broker-1' })
+  const broker = await node.start()
+  const clock: Clock = node.env!.clock
+  const idle = { ms: 0, atMs: clock.monotonicMs(), share: 0.05 }
+  clock.idleMs = () => {
+    idle.ms += (clock.monotonicMs() - idle.atMs) * idle.share
+    idle.atMs = clock.monotonicMs()
+    return idle.ms
+  }
+  await world.pass(50_000)
+  deepEqual(await findings(world), [])
+  await world.pass(25_000)
+  match(
+    (await findings(world)).join(),
+    /^warning .*main thread was busy for 95 % of the last minute/,
+  )
+  deepEqual(metric(broker, 'broker_main_thread_utilization'), [0.95])
+  idle.share = 0.5
+  await world.pass(75_000)
+  deepEqual([await findings(world), metric(broker, 'broker_main_thread_utilization')], [[], [0.5]])
 })

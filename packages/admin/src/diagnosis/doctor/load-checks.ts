@@ -1,9 +1,11 @@
-// Names a saturated disk or replication link, and what uses it.
+// Names a saturated main thread, disk or replication link, and what uses it.
 import type { DiskLoadSummary, LinkLoadSummary, ReadRate } from '@apogee/protocol'
 import { loadOf } from '../../operations/load-status.ts'
 import { bytesText, type Check, info, skipped, warning } from './check.ts'
 import type { RuntimeInfo } from './runtime-checks.ts'
 
+/** Also the threshold of the alert ApogeeMainThreadBusy. */
+const BUSY_UTILIZATION = 0.9
 const PURPOSES: ReadonlyMap<string, string> = new Map([
   ['consume', 'consumers'],
   ['query', 'queries'],
@@ -22,10 +24,19 @@ export function checkLoad(target: string, runtime: RuntimeInfo): Check[] {
     return [skipped('disk-load', target, 'returned a malformed load summary')]
   const links = load.links.filter(({ isSaturated }) => isSaturated)
   return [
+    ...checkMainThread(target, load.mainThreadUtilization ?? 0),
     ...checkHungReads(target, load.disk),
     ...checkDiskLoad(target, load.disk),
     ...links.map((link) => checkLink(target, link)),
   ]
+}
+
+function checkMainThread(target: string, utilization: number): Check[] {
+  if (utilization <= BUSY_UTILIZATION) return []
+  const text = `main thread was busy for ${Math.round(utilization * 100)} % of the last minute, and a broker uses only one core`
+  const hint =
+    'if its container or machine is short of CPU, give it more; otherwise add a group (another broker name) and create the busiest topics on it, which `apogee topic traffic` shows'
+  return [warning('cpu-load', target, text, hint)]
 }
 
 function checkHungReads(target: string, { hungReads = [] }: DiskLoadSummary): Check[] {
