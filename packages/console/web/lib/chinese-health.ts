@@ -2,6 +2,7 @@
 export const chineseHealth = {
   'Disk load': '磁盘负载',
   'Link load': '链路负载',
+  'CPU load': 'CPU 负载',
   'Disk reads': '磁盘读取',
   saturated: '已饱和',
   'delays sends': '拖慢发送',

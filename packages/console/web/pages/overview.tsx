@@ -32,6 +32,7 @@ const CHECK_TITLES: Readonly<Record<string, Text>> = {
   disk: 'Disk',
   'disk-load': 'Disk load',
   'link-load': 'Link load',
+  'cpu-load': 'CPU load',
   damage: 'Damaged data',
   scrub: 'Scrub',
   retention: 'Retention',
