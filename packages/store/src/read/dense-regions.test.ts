@@ -11,14 +11,14 @@ function demandAt(from: number, share: number): Demand {
 }
 
 /** Returns how many whole blocks a reader gets that wants `share` of the log. */
-function pass(regions: DenseRegions, share: number, group = 'G', gap = 0): number {
+function pass(regions: DenseRegions, share: number, group = 'G', gap = 0, nowMs = 0): number {
   let blocks = 0
   for (let start = 0; start < BLOCKS * BLOCK_SIZE; start += BLOCK_SIZE) {
-    if (regions.wantsBlock(group, gap, start, 0)) {
-      regions.noteBlockRead(group, start, 0)
+    if (regions.wantsBlock(group, gap, start, nowMs)) {
+      regions.noteBlockRead(group, start, nowMs)
       blocks++
     }
-    regions.noteDemand(group, gap, demandAt(start, share), 0)
+    regions.noteDemand(group, gap, demandAt(start, share), nowMs)
   }
   return blocks
 }
@@ -62,4 +62,10 @@ test('a sparse backlog is read in whole blocks only if an operation costs more t
   equal(pass(new DenseRegions(BLOCK_SIZE), 1 / 50, 'G', BLOCK_SIZE / 5), 0)
   const blocks = pass(new DenseRegions(BLOCK_SIZE), 1 / 50, 'G', BLOCK_SIZE / 3)
   ok(blocks >= BLOCKS - 4, `${blocks} blocks`)
+})
+
+test('sparse passes that follow each other do not add up to whole blocks', () => {
+  const regions = new DenseRegions(BLOCK_SIZE)
+  for (let round = 0; round < 20; round++)
+    equal(pass(regions, 1 / 250, 'G', BLOCK_SIZE / 10, round * 500), 0)
 })

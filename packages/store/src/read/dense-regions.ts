@@ -9,6 +9,8 @@ const SPAN_BLOCKS_MIN = 4
 const DENSE_SHARE = 1 / 8
 /** Demand halves in this time, and a block that was read counts as being in the page cache for as long. */
 const RECENT_MS = 10_000
+/** A block saves operations only for readers that are there together, so their number halves much sooner. */
+const TOGETHER_MS = 250
 /** Blocks are read again while that copies at most this multiple of the demand. */
 const COPY_FACTOR = 3
 const READERS_MAX = 4096
@@ -23,7 +25,7 @@ export interface Demand {
 }
 
 interface Region extends Demand {
-  /** Bytes of the blocks that were read again. They fade like `bytes` and `reads`. */
+  /** Bytes of the blocks that were read again. They fade like `bytes`. */
   rereadBytes: number
   countedMs: number
   /** When each block was last read as a whole. Null until the first one is. */
@@ -54,14 +56,15 @@ export class DenseRegions {
 
   noteDemand(reader: string, gap: number, demand: Readonly<Demand>, nowMs: number): void {
     const credit = this.creditOf(reader)
-    credit.bytes = Math.min(credit.bytes + worthOf(demand, gap), CREDIT_BLOCKS_MAX * this.blockSize)
+    const worth = worthOf(demand.bytes, demand.reads, gap)
+    credit.bytes = Math.min(credit.bytes + worth, CREDIT_BLOCKS_MAX * this.blockSize)
     const region = this.regionAt(demand.from, nowMs)
     const isNew = region.bytes === 0 || nowMs - region.countedMs > RECENT_MS
     const kept = isNew ? 0 : keptOf(region, nowMs)
     region.from = isNew ? demand.from : Math.min(region.from, demand.from)
     region.to = isNew ? demand.to : Math.max(region.to, demand.to)
     region.bytes = region.bytes * kept + demand.bytes
-    region.reads = region.reads * kept + demand.reads
+    region.reads = region.reads * keptOf(region, nowMs, TOGETHER_MS) + demand.reads
     region.rereadBytes *= kept
     region.countedMs = nowMs
   }
@@ -95,7 +98,9 @@ export class DenseRegions {
   private isDense(region: Region | undefined, gap: number, nowMs: number): boolean {
     if (region === undefined) return false
     const span = Math.max(region.to - region.from, SPAN_BLOCKS_MIN * this.blockSize)
-    return worthOf(region, gap) * keptOf(region, nowMs) >= span
+    const bytes = region.bytes * keptOf(region, nowMs)
+    const reads = region.reads * keptOf(region, nowMs, TOGETHER_MS)
+    return worthOf(bytes, reads, gap) >= span
   }
 
   private creditOf(reader: string): { bytes: number } {
@@ -127,10 +132,10 @@ export class DenseRegions {
 }
 
 /** Returns the bytes of whole blocks that cost as much as reading only the records. */
-function worthOf({ bytes, reads }: Readonly<Demand>, gap: number): number {
+function worthOf(bytes: number, reads: number, gap: number): number {
   return Math.max(bytes / DENSE_SHARE, bytes + reads * gap)
 }
 
-function keptOf(region: Region, nowMs: number): number {
-  return 0.5 ** ((nowMs - region.countedMs) / RECENT_MS)
+function keptOf(region: Region, nowMs: number, halfLifeMs = RECENT_MS): number {
+  return 0.5 ** ((nowMs - region.countedMs) / halfLifeMs)
 }
