@@ -9,24 +9,39 @@ const SPAN_BLOCKS_MIN = 4
 const DENSE_SHARE = 1 / 8
 /** Demand halves in this time, and a block that was read counts as being in the page cache for as long. */
 const RECENT_MS = 10_000
-/** A block saves operations only for readers that are there together, so their number halves much sooner. */
+/** A block saves operations only for readers that are there together, so those are counted in periods of this length. */
 const TOGETHER_MS = 250
 /** Blocks are read again while that copies at most this multiple of the demand. */
 const COPY_FACTOR = 3
 const READERS_MAX = 4096
 const CREDIT_BLOCKS_MAX = 64
 
-/** Records that a reader wants. They lie in [from, to), and reading only them takes `reads` operations. */
-export interface Demand {
+interface Span {
   from: number
   to: number
+}
+
+/** Records that a reader wants. They lie in the span, and reading only them takes `reads` operations. */
+export interface Demand extends Span {
   bytes: number
   reads: number
 }
 
-interface Region extends Demand {
-  /** Bytes of the blocks that were read again. They fade like `bytes`. */
+/** The demand in one period. */
+interface Together extends Span {
+  reads: number
+  startMs: number
+  /** The operations for each byte of the log in the period before; 0 if that had none. */
+  earlierShare: number
+}
+
+/** Its span is that of the recent demand. */
+interface Region extends Span {
+  demandBytes: number
+  readonly together: Together
+  /** Bytes of the blocks that were read again, and those that the saved operations are worth. They fade like the demand. */
   rereadBytes: number
+  savedBytes: number
   countedMs: number
   /** When each block was last read as a whole. Null until the first one is. */
   blockReadMs: Float64Array | null
@@ -56,17 +71,17 @@ export class DenseRegions {
 
   noteDemand(reader: string, gap: number, demand: Readonly<Demand>, nowMs: number): void {
     const credit = this.creditOf(reader)
-    const worth = worthOf(demand.bytes, demand.reads, gap)
+    const worth = Math.max(demand.bytes / DENSE_SHARE, demand.bytes + demand.reads * gap)
     credit.bytes = Math.min(credit.bytes + worth, CREDIT_BLOCKS_MAX * this.blockSize)
     const region = this.regionAt(demand.from, nowMs)
-    const isNew = region.bytes === 0 || nowMs - region.countedMs > RECENT_MS
+    const isNew = region.demandBytes === 0 || nowMs - region.countedMs > RECENT_MS
     const kept = isNew ? 0 : keptOf(region, nowMs)
-    region.from = isNew ? demand.from : Math.min(region.from, demand.from)
-    region.to = isNew ? demand.to : Math.max(region.to, demand.to)
-    region.bytes = region.bytes * kept + demand.bytes
-    region.reads = region.reads * keptOf(region, nowMs, TOGETHER_MS) + demand.reads
+    extend(region, demand, isNew)
+    region.demandBytes = region.demandBytes * kept + demand.bytes
+    region.savedBytes = region.savedBytes * kept + demand.reads * Math.max(0, gap - GAP_MIN)
     region.rereadBytes *= kept
     region.countedMs = nowMs
+    this.noteTogether(region.together, demand, nowMs)
   }
 
   /**
@@ -79,8 +94,7 @@ export class DenseRegions {
     const number = Math.floor(start / this.regionSize)
     const region = this.regions.get(number)
     if (region !== undefined && this.wasRead(region, start, nowMs)) {
-      const savedBytes = region.reads * Math.max(0, gap - GAP_MIN)
-      if (region.rereadBytes > COPY_FACTOR * region.bytes + savedBytes) return false
+      if (region.rereadBytes > COPY_FACTOR * region.demandBytes + region.savedBytes) return false
     }
     return (
       this.isDense(region, gap, nowMs) || this.isDense(this.regions.get(number - 1), gap, nowMs)
@@ -95,12 +109,29 @@ export class DenseRegions {
     region.blockReadMs[this.indexOf(start)] = nowMs
   }
 
+  private noteTogether(together: Together, demand: Readonly<Demand>, nowMs: number): void {
+    const ageMs = nowMs - together.startMs
+    const isNew = ageMs >= TOGETHER_MS
+    if (isNew) {
+      together.earlierShare = ageMs < 2 * TOGETHER_MS ? together.reads / this.spanOf(together) : 0
+      together.startMs = nowMs
+      together.reads = 0
+    }
+    extend(together, demand, isNew)
+    together.reads += demand.reads
+  }
+
   private isDense(region: Region | undefined, gap: number, nowMs: number): boolean {
     if (region === undefined) return false
-    const span = Math.max(region.to - region.from, SPAN_BLOCKS_MIN * this.blockSize)
-    const bytes = region.bytes * keptOf(region, nowMs)
-    const reads = region.reads * keptOf(region, nowMs, TOGETHER_MS)
-    return worthOf(bytes, reads, gap) >= span
+    const { together } = region
+    const share = (region.demandBytes * keptOf(region, nowMs)) / this.spanOf(region)
+    if (share >= DENSE_SHARE) return true
+    if (nowMs - together.startMs >= 2 * TOGETHER_MS) return false
+    return gap * Math.max(together.reads / this.spanOf(together), together.earlierShare) >= 1
+  }
+
+  private spanOf({ from, to }: Span): number {
+    return Math.max(to - from, SPAN_BLOCKS_MIN * this.blockSize)
   }
 
   private creditOf(reader: string): { bytes: number } {
@@ -119,23 +150,21 @@ export class DenseRegions {
   private regionAt(offset: number, nowMs: number): Region {
     const { regions } = this
     const number = Math.floor(offset / this.regionSize)
-    return (
-      regions.get(number) ??
-      insertBounded(
-        regions,
-        number,
-        { from: 0, to: 0, bytes: 0, reads: 0, rereadBytes: 0, countedMs: nowMs, blockReadMs: null },
-        REGIONS_MAX,
-      )
-    )
+    return regions.get(number) ?? insertBounded(regions, number, newRegion(nowMs), REGIONS_MAX)
   }
 }
 
-/** Returns the bytes of whole blocks that cost as much as reading only the records. */
-function worthOf(bytes: number, reads: number, gap: number): number {
-  return Math.max(bytes / DENSE_SHARE, bytes + reads * gap)
+function newRegion(countedMs: number): Region {
+  const together = { from: 0, to: 0, reads: 0, startMs: Number.NEGATIVE_INFINITY, earlierShare: 0 }
+  const sums = { demandBytes: 0, rereadBytes: 0, savedBytes: 0 }
+  return { from: 0, to: 0, together, ...sums, countedMs, blockReadMs: null }
 }
 
-function keptOf(region: Region, nowMs: number, halfLifeMs = RECENT_MS): number {
-  return 0.5 ** ((nowMs - region.countedMs) / halfLifeMs)
+function extend(span: Span, { from, to }: Readonly<Span>, isNew: boolean): void {
+  span.from = isNew ? from : Math.min(span.from, from)
+  span.to = isNew ? to : Math.max(span.to, to)
+}
+
+function keptOf(region: Region, nowMs: number): number {
+  return 0.5 ** ((nowMs - region.countedMs) / RECENT_MS)
 }

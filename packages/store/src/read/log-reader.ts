@@ -18,7 +18,7 @@ export const RUN_MAX: number = 512 << 10
 /** The most reads that one turn at the disk starts. */
 export const TURN_READS_MAX = 32
 /** Blocks that are read ahead, so that a disk with a long latency works on several at a time. */
-const AHEAD_BLOCKS = 4
+const AHEAD_BLOCKS = 8
 
 /** A part of the log that was read from disk: bytes [start, start + valid). While it is pinned, it is not reused. */
 export class LogBlock {
@@ -327,14 +327,19 @@ export class LogReader {
   /** Waits until several blocks are missing, because waking a thread costs as much as a read from the page cache. */
   private readAhead(owner: ReadOwner, start: number): void {
     const { blockSize } = this.options
-    if (this.blocks.has(start + blockSize) && this.blocks.has(start + 2 * blockSize)) return
+    const halfWay = start + (AHEAD_BLOCKS / 2) * blockSize
+    if (this.blocks.has(start + blockSize) && this.blocks.has(halfWay)) return
+    const { bytesStarted, readsStarted } = this
     for (let ahead = 1; ahead <= AHEAD_BLOCKS; ahead++) {
       const next = start + ahead * blockSize
-      if (this.blockStart(next) !== next || next + blockSize > this.written()) return
+      if (this.blockStart(next) !== next || next + blockSize > this.written()) break
       if (this.blocks.has(next)) continue
-      if (ahead > 1 && !this.deps.reads.hasSpareRoom(owner)) return
-      if (this.readCached(owner, next) === null) return
+      if (ahead > 1 && !this.deps.reads.hasSpareRoom(owner)) break
+      if (this.readCached(owner, next) === null) break
     }
+    // These reads have their own limit, and must not shorten the caller's turn.
+    this.readsStarted = readsStarted
+    this.bytesStarted = bytesStarted
   }
 
   /** Returns `null` when the block is not worth reading, or all cached blocks are in use. */

@@ -115,7 +115,7 @@ test('more background reads are in flight while no sender waits for a sync', () 
     }
     return count
   }
-  deepEqual([started(true), started(false)], [2, 5])
+  deepEqual([started(true), started(false)], [2, 8])
 })
 
 test('an urgent owner does not wait for background reads that hang', () => {

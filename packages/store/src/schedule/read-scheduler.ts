@@ -11,7 +11,7 @@ import { OPERATION_BYTES, WaitingTurns } from './waiting-turns.ts'
 const READS_MAX = 48
 const BYTES_MAX = 512 << 10
 /** The limit of the background lane while no sender or urgent reader has waited for the disk for QUIET_MS. */
-const QUIET_BYTES_MAX = 1280 << 10
+const QUIET_BYTES_MAX = 2 << 20
 const QUIET_MS = 10_000
 /** Background work always gets this much, or fifty operations a second. */
 const FLOOR_BYTES_PER_SECOND = 2 << 20
