@@ -11,9 +11,10 @@ import {
   writeSync,
   writev,
 } from 'node:fs'
-import { DiskFailure } from '../failures.ts'
+import { DiskFailure, errorField } from '../failures.ts'
 import type { DiskError, DiskFile, Done, ReadLane } from '../ports.ts'
 import { boundedReads } from './bounded-reads.ts'
+import type { BatchRead } from './read-batch.ts'
 import { readThreads, type ThreadRead } from './read-threads.ts'
 import { systemFailure } from './system-failure.ts'
 import { WritePolling } from './write-polling.ts'
@@ -63,19 +64,14 @@ export class NodeDiskFile implements DiskFile {
     position: number,
     onLateReturn?: () => void,
   ): number {
-    const { fd, path } = this
     return this.now('read', () => {
       let total = 0
       while (total < length) {
         const [at, rest, from] = [offset + total, length - total, position + total]
         const count =
           onLateReturn === undefined
-            ? readSync(fd, into, at, rest, from)
-            : boundedReads.read(
-                { fd, into, offset: at, length: rest, position: from },
-                path,
-                onLateReturn,
-              )
+            ? readSync(this.fd, into, at, rest, from)
+            : this.readBounded({ into, offset: at, length: rest, position: from }, onLateReturn)
         if (count === 0) break
         total += count
       }
@@ -161,6 +157,18 @@ export class NodeDiskFile implements DiskFile {
     if (this.closed) return
     this.closed = true
     if (this.inFlight === 0) closeSync(this.fd)
+  }
+
+  private readBounded(one: Omit<BatchRead, 'fd'>, onLateReturn: () => void): number {
+    try {
+      return boundedReads.read({ ...one, fd: this.fd }, this.path, () => {
+        this.returned()
+        onLateReturn()
+      })
+    } catch (error) {
+      if (errorField(error, 'code') === 'EINPROGRESS') this.inFlight++
+      throw error
+    }
   }
 
   private readRest(

@@ -38,7 +38,7 @@ interface Waiting {
   isUrgent: boolean
   readers: BlockDone[]
   /** Those that serve a client. They give up when the read hangs. */
-  consumers: BlockDone[]
+  clients: BlockDone[]
 }
 
 /**
@@ -75,10 +75,9 @@ export class BlockCache {
     const key = keyOf(place.serial, place.start)
     const before = this.underWay.get(key)
     const { isUrgent } = owner
-    const kind = owner.purpose === 'consume' ? 'consumers' : 'readers'
+    const kind = owner.purpose === 'consume' || owner.purpose === 'query' ? 'clients' : 'readers'
     const { hung } = this.reads
-    if (kind === 'consumers' && hung.wouldHang(place))
-      return hung.pause(() => done(READ_HANGS, null))
+    if (kind === 'clients' && hung.wouldHang(place)) return hung.pause(() => done(READ_HANGS, null))
     // An urgent read must not wait for the turn of a background one.
     if (
       before !== undefined &&
@@ -88,7 +87,7 @@ export class BlockCache {
       before[kind].push(done)
       return
     }
-    const waiting: Waiting = { place, isUrgent, readers: [], consumers: [] }
+    const waiting: Waiting = { place, isUrgent, readers: [], clients: [] }
     waiting[kind].push(done)
     this.underWay.set(key, waiting)
     this.reads.run(owner, () => this.start(owner, waiting))
@@ -135,7 +134,7 @@ export class BlockCache {
       this.finish(waiting, error, error === null ? block : null)
     }
     const hangs = (): void => {
-      for (const consumer of waiting.consumers.splice(0)) consumer(READ_HANGS, null)
+      for (const client of waiting.clients.splice(0)) client(READ_HANGS, null)
     }
     this.reads.read(owner, file, bytes, place.position, ended, hangs)
   }
@@ -148,7 +147,7 @@ export class BlockCache {
       this.underWay.delete(key)
       if (block !== null) this.store(key, block)
     }
-    for (const reader of waiting.readers.concat(waiting.consumers)) reader(error, block)
+    for (const reader of waiting.readers.concat(waiting.clients)) reader(error, block)
   }
 
   /**

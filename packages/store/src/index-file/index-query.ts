@@ -1,5 +1,6 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import type { Disk, DiskError, DiskFile } from '@apogee/env'
+import { READ_HANGS } from '../schedule/hung-reads.ts'
 import type { ReadOwner } from '../schedule/read-owner.ts'
 import type { ReadDone, ReadScheduler } from '../schedule/read-scheduler.ts'
 import type { IndexFile } from './index-file.ts'
@@ -185,7 +186,9 @@ export class IndexQuery {
   private failed(file: IndexFile, error: DiskError): void {
     if (error.code !== 'ENOENT') this.failure = error
     else this.suspect = file
-    this.leave(file)
+    // A hung read may still write to the window.
+    if (error === READ_HANGS) this.finish()
+    else this.leave(file)
   }
 
   private finish(): void {

@@ -1,8 +1,9 @@
-import { deepEqual, equal, ok, throws } from 'node:assert/strict'
+import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict'
 import { test } from 'node:test'
-import { messageStoreDefaults } from '../options.ts'
+import { type MessageStoreOptions, messageStoreDefaults } from '../options.ts'
 import type { GetResult } from '../read/get-message.ts'
 import { makeWorld, type Sent, TestStore } from '../testing/store-fixture.ts'
+import { ReadFor } from './read-owner.ts'
 
 const PAGE = 4096
 const HANG_MS = 120_000
@@ -17,7 +18,7 @@ class WeakDisk {
   /** The reads that have touched the page. */
   hangs = 0
 
-  constructor(seed: number) {
+  constructor(seed: number, options: Partial<MessageStoreOptions> = {}) {
     const { pendingBytesMax, readBlocksMax } = messageStoreDefaults
     this.it = new TestStore(makeWorld(seed), {
       commitLogFileSize: 8 << 20,
@@ -27,6 +28,7 @@ class WeakDisk {
       scrubBytesPerSecond: 0,
       pendingBytesMax,
       readBlocksMax,
+      ...options,
     })
   }
 
@@ -187,3 +189,29 @@ for (const first of ['a pull', 'a synchronous lookup']) {
     deepEqual(new Set(warnings.map(({ event }) => event)), new Set(['read_hung']))
   })
 }
+
+test('a query fails with the reason instead of waiting for a hung read', async () => {
+  const { it, sent } = await new WeakDisk(1).fill(() => 0, 100)
+  const { physicalOffset, size } = sent[100]!
+  const startMs = it.world.clock.monotonicMs()
+  for (let i = 0; i < 3; i++)
+    await rejects(
+      it.resolve(it.store.readRecord(physicalOffset, size, false, ReadFor.idQuery)),
+      /a disk read hangs/,
+    )
+  ok(it.world.clock.monotonicMs() - startMs < 5000)
+})
+
+test('a store closes cleanly while its own work waits for a hung read', async () => {
+  const { it, sent } = await new WeakDisk(1, {
+    scrubBytesPerSecond: 1 << 30,
+    scrubIntervalMs: 1000,
+  }).fill(() => 0, 100)
+  const reading = it.store.readRecord(sent[100]!.physicalOffset, sent[100]!.size)
+  const hasFailed = rejects(reading, { code: 'EAGAIN' })
+  await it.runFor(30_000)
+  const startMs = it.world.clock.monotonicMs()
+  await it.close()
+  ok(it.world.clock.monotonicMs() - startMs < 5000)
+  await hasFailed
+})

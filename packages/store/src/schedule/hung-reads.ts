@@ -16,11 +16,9 @@ const HUNG_TICKS = 4
 const HUNG_MAX = 128
 
 /** The failure of a read that hangs. It is no damage, so nothing is repaired or skipped because of it. */
-export const READ_HANGS: DiskError = new DiskFailure(
-  'EAGAIN',
-  'waiting for a hung read of',
-  'the store',
-)
+export const READ_HANGS: DiskError = Object.assign(new DiskFailure('EAGAIN', 'read', ''), {
+  message: 'EAGAIN: a disk read hangs; `apogee doctor` names its file',
+})
 
 export interface WatchedRead extends FileRange {
   ticks: number
@@ -47,11 +45,11 @@ export class HungReads {
     return this.hung.size
   }
 
-  /** Returns the ranges of the hung reads. The shortest come first, because they locate the fault best. */
+  /** Returns the ranges of the hung reads, each once. The shortest come first, because they locate the fault best. */
   ranges(): FileRange[] {
-    return [...this.hung]
-      .map(({ length, path, position }) => ({ path, position, length }))
-      .sort((a, b) => a.length - b.length)
+    const ranges = [...this.hung].map(({ length, path, position }) => ({ path, position, length }))
+    const byPlace = new Map(ranges.map((range) => [JSON.stringify(range), range]))
+    return [...byPlace.values()].sort((a, b) => a.length - b.length)
   }
 
   /** Whether the range has all pages of a hung read, so that reading it would hang too. */

@@ -1,7 +1,7 @@
 import { Backoff } from '@apogee/base'
 import type { Clock, DiskError, DiskFile, ReadLane, Timer } from '@apogee/env'
 import { DiskLoad } from './disk-load.ts'
-import { HungReads } from './hung-reads.ts'
+import { HungReads, READ_HANGS } from './hung-reads.ts'
 import { LoopShare } from './loop-share.ts'
 import { ReadCosts } from './read-costs.ts'
 import type { ReadOwner } from './read-owner.ts'
@@ -68,6 +68,7 @@ export class ReadScheduler {
   private readonly urgent = new Lane('urgent')
   private readonly background = new Lane('background')
   private readonly sendersWait: boolean
+  private readonly awaitingHung = new Set<ReadDone>()
   private isDraining = false
   private resumeTimer: Timer | null = null
   private lateTimer: Timer | null = null
@@ -137,7 +138,8 @@ export class ReadScheduler {
 
   /**
    * Starts a read at once, like DiskFile.read. The caller should be in a turn of `owner`. A read that hangs leaves its lane
-   * and calls `onHung`; it still writes to `into` and calls `done` when it returns.
+   * and calls `onHung`; it still writes to `into` and calls `done` when it returns. It ends early with READ_HANGS instead
+   * when the store closes, or if it is a query's and has no `onHung`. The caller must then not use `into` again.
    */
   read(
     owner: ReadOwner,
@@ -157,15 +159,25 @@ export class ReadScheduler {
       lane.reads--
       lane.bytes -= length
     }
+    const end = this.endOnce(done)
+    const isImpatient = owner.purpose === 'query' && onHung === undefined
+    const waitOrGiveUp = (): void => {
+      if (isImpatient || this.isDraining) this.clock.soon(() => end(READ_HANGS, 0))
+      else this.awaitingHung.add(end)
+    }
     const hangs = (): void => {
       leaveLane()
+      waitOrGiveUp()
       onHung?.()
       this.serve(lane)
     }
     const watched = { path: file.path, position, length, ticks: 0, onHung: hangs }
-    // It only waits for the read that hangs there, and takes nothing from the disk.
-    if (onHung === undefined && this.hung.wouldHang(watched))
-      return file.read(into, 0, length, position, done, lane.name)
+    if (onHung === undefined && this.hung.wouldHang(watched)) {
+      waitOrGiveUp()
+      // It only waits for the read that hangs there, and takes nothing from the disk.
+      if (this.awaitingHung.has(end)) file.read(into, 0, length, position, end, lane.name)
+      return
+    }
     const ended = (error: DiskError | null, bytesRead: number, costMs?: number): void => {
       const nowMs = this.clock.monotonicMs()
       leaveLane()
@@ -174,13 +186,13 @@ export class ReadScheduler {
       this.load.noteLatency(nowMs - startMs, busyMs, nowMs)
       if (owner.isUrgent) {
         this.awaitedMs = nowMs
-        done(error, bytesRead)
+        end(error, bytesRead)
       } else {
         this.readEndMs = nowMs
         // A read that has hung says nothing about the rest of the disk.
         if (error === null && watched.ticks < 2) this.costs.note(owner, length, costMs ?? busyMs)
         this.backoff.finished(startMs, busyMs, nowMs)
-        this.loop.run(() => done(error, bytesRead), nowMs)
+        this.loop.run(() => end(error, bytesRead), nowMs)
       }
       this.serve(lane)
     }
@@ -191,11 +203,23 @@ export class ReadScheduler {
     this.countRead(owner, length, startMs)
   }
 
-  /** Drops the turns that can be dropped, and stops limiting the others, because the store is closing. */
+  /** Drops the turns that can be dropped, ends the hung reads and stops limiting the others, because the store is closing. */
   drain(): void {
     this.isDraining = true
     this.dropAskedBefore(Number.POSITIVE_INFINITY)
+    for (const end of [...this.awaitingHung]) end(READ_HANGS, 0)
     this.serve(this.background)
+  }
+
+  private endOnce(done: ReadDone): ReadDone {
+    let hasEnded = false
+    const end: ReadDone = (error, bytesRead) => {
+      if (hasEnded) return
+      hasEnded = true
+      this.awaitingHung.delete(end)
+      done(error, bytesRead)
+    }
+    return end
   }
 
   private laneOf(owner: ReadOwner): Lane {
