@@ -1,4 +1,4 @@
-// Reads of one page of a master's commit log do not return, as while a disk retries a weak sector.
+// Reads of one page of a master's store do not return, as while a disk retries a weak sector.
 import { equal, match, rejects } from 'node:assert/strict'
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,11 +13,13 @@ import { mustRun, temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
 
 const BACKLOG = 1000
-/** In the backlog of the first topic. */
-const POSITION = 25 * 4096
+/** Both are in the backlog of the first topic. */
+const IN_LOG = { folder: '/commitlog/', position: 25 * 4096 }
+const IN_QUEUE = { folder: '/consumequeue/weak/1/', position: 4096 }
+type Place = typeof IN_LOG
 
 /** Restarts the broker with the preloaded library, and returns the file whose existence makes the page hang. */
-async function restartOnWeakDisk(master: BrokerNode, dir: string): Promise<string> {
+async function restartOnWeakDisk(master: BrokerNode, dir: string, place: Place): Promise<string> {
   const [library, flag] = [join(dir, 'weak-sector.so'), join(dir, 'weak')]
   const source = join(import.meta.dirname, 'weak-sector.c')
   await mustRun({
@@ -29,7 +31,8 @@ async function restartOnWeakDisk(master: BrokerNode, dir: string): Promise<strin
   const env = {
     LD_PRELOAD: library,
     WEAK_SECTOR_FLAG: flag,
-    WEAK_SECTOR_POSITION: String(POSITION),
+    WEAK_SECTOR_FOLDER: place.folder,
+    WEAK_SECTOR_POSITION: String(place.position),
   }
   Object.assign(process.env, env)
   await master.start().finally(() => {
@@ -39,7 +42,7 @@ async function restartOnWeakDisk(master: BrokerNode, dir: string): Promise<strin
 }
 
 /** Stores a backlog in each of the topics `weak` and `healthy`, and lets the page hang. */
-async function prepare(t: TestContext, topology: ClusterOptions['topology']) {
+async function prepare(t: TestContext, topology: ClusterOptions['topology'], place = IN_LOG) {
   const dir = temporaryFolder('weak-sector')
   const conf = { mappedFileSizeCommitLog: 8 << 20, scrubBytesPerSecond: 0 }
   const cluster = await Cluster.start({ dir, topology, conf })
@@ -54,7 +57,7 @@ async function prepare(t: TestContext, topology: ClusterOptions['topology']) {
     return sent
   }
   const sent = { weak: await fill('weak'), healthy: await fill('healthy') }
-  const flag = await restartOnWeakDisk(master, dir)
+  const flag = await restartOnWeakDisk(master, dir, place)
   await cluster.waitUntilInSync()
   writeFileSync(flag, '')
   const start = (name: keyof typeof sent): Promise<unknown> =>
@@ -85,4 +88,15 @@ test('a default consumer gets the messages of a weak sector from the slave, and 
   await rejects(cluster.master.stop(), /ended with SIGKILL/)
   match(logText(), /"shutdown_read_hung","exitCode":0/)
   equal(existsSync(join(cluster.master.storeDir, 'abort')), false)
+})
+
+test('a weak sector in a consume queue is reported once, and holds up no other topic', async (t) => {
+  const { assertAllArrive, cluster, flag, logText, start } = await prepare(t, 'masters', IN_QUEUE)
+  await start('healthy')
+  await assertAllArrive('healthy')
+  const report = await apogeeCommand(['doctor', '-n', cluster.namesrvAddr])
+  match(report, /disk reads that do not return.* of .*consumequeue.weak.1/s)
+  equal(logText().match(/"read_hung"/g)!.length, 1)
+  rmSync(flag)
+  await assertAllArrive('weak')
 })

@@ -155,7 +155,7 @@ export interface DiskFile {
   /**
    * Reads up to `length` bytes and returns how many were read: fewer than `length` only at the end of the file.
    *
-   * With `onLateReturn`, a read that hangs for 3 s throws EINPROGRESS, and calls that function once the disk has answered.
+   * With `onLateReturn`, a read that hangs for 2 s throws EINPROGRESS, and calls that function once the disk has answered.
    */
   readNow(
     into: Uint8Array,

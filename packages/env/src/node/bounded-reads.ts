@@ -5,7 +5,8 @@ import { DiskFailure } from '../failures.ts'
 import { type BatchRead, ReadBatch } from './read-batch.ts'
 import { startDiskWorker } from './start-disk-worker.ts'
 
-const WAIT_MS = 3000
+/** Shorter than the clients' default timeout for a send. */
+const WAIT_MS = 2000
 /** The time that a new worker gets to start. */
 const BEGIN_MS = 10_000
 const STUCK_MAX = 4

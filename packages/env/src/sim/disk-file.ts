@@ -7,7 +7,7 @@ import type { Inode } from './inode.ts'
 import type { ThreadKind, Volume } from './volume.ts'
 
 /** See DiskFile.readNow. */
-const HUNG_MS = 3000
+const HUNG_MS = 2000
 
 type ReadDone = (error: DiskError | null, bytesRead: number, costMs?: number) => void
 

@@ -77,7 +77,11 @@ export class BlockCache {
     const { isUrgent } = owner
     const kind = owner.purpose === 'consume' || owner.purpose === 'query' ? 'clients' : 'readers'
     const { hung } = this.reads
-    if (kind === 'clients' && hung.wouldHang(place)) return hung.pause(() => done(READ_HANGS, null))
+    if (kind === 'clients' && hung.wouldHang(place)) {
+      const fail = (): void => done(READ_HANGS, null)
+      // A consumer asks again at once.
+      return owner.purpose === 'consume' ? hung.pause(fail) : fail()
+    }
     // An urgent read must not wait for the turn of a background one.
     if (
       before !== undefined &&
