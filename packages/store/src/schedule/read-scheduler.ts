@@ -207,7 +207,7 @@ export class ReadScheduler {
   drain(): void {
     this.isDraining = true
     this.dropAskedBefore(Number.POSITIVE_INFINITY)
-    for (const end of [...this.awaitingHung]) end(READ_HANGS, 0)
+    for (const end of this.awaitingHung) end(READ_HANGS, 0)
     this.serve(this.background)
   }
 
