@@ -74,6 +74,7 @@ interface NameServerDeps {
   unsupported?: ReadonlyMap<string, string>
   /** Records events in files beside the KV config. */
   keepsHistory?: boolean
+  onMissingRoute?: NamesrvServices['onMissingRoute']
   /** Options of the listener that override the configuration. */
   remoting?: Partial<RemotingServerOptions>
 }
@@ -210,6 +211,7 @@ export class NameServer {
       isExternal: (connection) => this.external?.connections.has(connection) === true,
       rejectedTables: () => this.checksums?.kept.rejected ?? [],
       upMs: () => this.deps.env.clock.monotonicMs() - this.startedMs,
+      onMissingRoute: this.deps.onMissingRoute,
       clock: this.deps.env.clock,
       log: this.deps.log,
     }

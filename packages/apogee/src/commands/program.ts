@@ -20,6 +20,7 @@ import { addConfigCommand } from './config/config-command.ts'
 import { addConsoleCommand } from './console/console-command.ts'
 import { addContextCommand } from './context/context-command.ts'
 import { addDoctorCommand } from './doctor/doctor-command.ts'
+import { addEmbedCommand } from './embed/embed-command.ts'
 import { GUESSED_COMMANDS } from './guessed-commands.ts'
 import { addConsumeCommand } from './message/consume/consume-command.ts'
 import { addSendCommand } from './message/send/send-command.ts'
@@ -93,6 +94,7 @@ export async function createProgram(words: readonly string[], session: Session):
   addProxyCommand(program)
   addConsoleCommand(program)
   addClusterCommand(program, session)
+  addEmbedCommand(program, session)
   addConfigCommand(program)
   program.commandsGroup('Messages:')
   addSendCommand(program, session)

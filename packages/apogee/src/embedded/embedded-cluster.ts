@@ -31,6 +31,7 @@ import { BrokerNode, type BrokerNodeDeps } from './nodes/broker-node.ts'
 import { GrpcNode } from './nodes/grpc-node.ts'
 import { NamesrvNode } from './nodes/namesrv-node.ts'
 import type { NodeDeps } from './nodes/node.ts'
+import { StableAddress } from './nodes/stable-address.ts'
 import { WitnessNode } from './nodes/witness-node.ts'
 import type {
   BrokerPlace,
@@ -67,6 +68,8 @@ export class EmbeddedCluster implements Cluster {
   private closing: Promise<void> | null = null
   /** Raft ports by the index of the group, then by brokerId. Empty unless the mode is `'raft'`. */
   private readonly peerPorts: number[][] = []
+  /** By the index of the group. Empty without the option `stableAddress`. */
+  private readonly stableAddresses: StableAddress[] = []
 
   /** Creates the nodes; `start` starts them. Throws CLUSTER_OPTION_INVALID when the configuration of a broker is wrong. */
   constructor(settings: ClusterSettings) {
@@ -163,9 +166,14 @@ export class EmbeddedCluster implements Cluster {
   }
 
   private async startGroups(): Promise<void> {
-    const { masters: groups, slaves, witness } = this.settings
+    const { masters: groups, slaves, stableAddress, witness } = this.settings
     for (let index = 0; index < groups; index++) {
-      this.peerPorts[index] = await freePorts(this.env.net, slaves + (witness ? 2 : 1))
+      const members = stableAddress ? this.brokers.filter((one) => one.index === index) : []
+      const peers = slaves + (witness ? 2 : 1)
+      const ports = await freePorts(this.env.net, peers + members.length)
+      this.peerPorts[index] = ports.slice(0, peers)
+      if (stableAddress)
+        this.stableAddresses.push(await StableAddress.open(members, ports.slice(peers)))
     }
     await Promise.all([...this.brokers, ...this.witnesses].map((node) => node.start()))
     const what = 'a leader in each Raft group'
@@ -289,6 +297,7 @@ export class EmbeddedCluster implements Cluster {
     // Brokers would wait for the answer of a paused NameServer when they unregister.
     await Promise.all(this.nodes.map((node) => node.resume()))
     await this.grpcNode?.stop()
+    await Promise.all(this.stableAddresses.map((address) => address.close()))
     // Stop the brokers before the NameServers: a broker that unregisters from a dead NameServer runs into a time-out.
     const stops: PromiseSettledResult<void>[] = await Promise.allSettled(
       this.standby ? [this.standby.close()] : [],
@@ -307,6 +316,10 @@ export class EmbeddedCluster implements Cluster {
     await Promise.all(this.masters.map((broker) => broker.createTopics([[name, options]])))
     this.declaredTopics.set(name, options)
     await this.waitForReplication()
+  }
+
+  private async createForLookup(topic: string): Promise<void> {
+    await Promise.all(this.masters.map((master) => master.createForLookup(topic)))
   }
 
   private cut(node: string | undefined): number {
@@ -376,7 +389,9 @@ export class EmbeddedCluster implements Cluster {
       accessValuesOf(
         brokerConfig(settings, { index: 0, brokerId: 0 }, placeholders(settings)).values,
       )
-    const deps = { ...this.nodeDeps(`namesrv-${index + 1}`), accessValues }
+    const onMissingRoute = (topic: string): Promise<void> | null =>
+      settings.lookupCreatesTopics ? this.createForLookup(topic) : null
+    const deps = { ...this.nodeDeps(`namesrv-${index + 1}`), accessValues, onMissingRoute }
     return new NamesrvNode(index, root, isVirtual, deps)
   }
 
@@ -398,6 +413,7 @@ export class EmbeddedCluster implements Cluster {
           storePathRootDir,
           peerPorts,
           haListenPort: this.haPorts.get(name),
+          stableKeys: this.stableAddresses[place.index]?.keysOf(place.brokerId),
         })
       },
     }

@@ -2,6 +2,7 @@ import { deepEqual, equal, notEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import { RocketMQ } from '@apogee/client'
 import { connectAdmin } from '../mod.ts'
+import { RawClient } from '../testing/raw-client.ts'
 import { startCluster } from './start-cluster.ts'
 
 /** Clients ask for routes every 30 s by themselves. */
@@ -56,4 +57,17 @@ test('consumers that receive by POP find another master soon, even if the last o
   deepEqual(await receive(), ['after'])
   await cluster.waitFor(() => popped.length === 2, { timeoutMs: SOON_MS })
   deepEqual(popped, ['before', 'after'])
+})
+
+test('with stableAddress, the route from before an election reaches the new leader', async () => {
+  await using cluster = await startCluster({
+    mode: 'raft',
+    stableAddress: true,
+    topics: ['orders'],
+  })
+  await using client = new RawClient()
+  const [address] = Object.keys(await client.route(cluster.nameservers[0]!, 'orders'))
+  await cluster.masters[0]!.kill()
+  await cluster.waitFor(() => cluster.masters.length === 1, { timeoutMs: SOON_MS })
+  equal((await client.send(address!, 'orders', 'after')).code, 0)
 })

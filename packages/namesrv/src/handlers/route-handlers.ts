@@ -36,7 +36,7 @@ export function routeHandlers(services: NamesrvServices): Handler[] {
       lane: 'route',
       access: 'anybody',
       header: GetRouteInfoRequestHeader,
-      handle: (request) => getRouteInfo(services, request),
+      handle: (request) => lookUp(services, request),
     }),
     handler({
       code: RequestCode.GET_BROKER_CLUSTER_INFO,
@@ -72,6 +72,16 @@ function getClusterInfo(
     if (names.length > 0) info.rejectedTables = names
   }
   return success(encodeBody(ClusterInfo, info))
+}
+
+function lookUp(
+  services: NamesrvServices,
+  request: Request<GetRouteInfoRequestHeader>,
+): Answer | Promise<Answer> {
+  const answer = getRouteInfo(services, request)
+  if (answer.code !== ResponseCode.TOPIC_NOT_EXIST) return answer
+  const created = services.onMissingRoute?.(request.header.topic)
+  return created?.then(() => getRouteInfo(services, request)) ?? answer
 }
 
 function getRouteInfo(

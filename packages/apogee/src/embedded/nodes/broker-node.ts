@@ -1,7 +1,13 @@
 import { ApogeeError, isMalformed } from '@apogee/base'
 import { Broker, type BrokerConfig, type BrokerServices } from '@apogee/broker'
 import type { Env } from '@apogee/env'
-import { PermName, validateTopic } from '@apogee/protocol'
+import {
+  isDlqTopic,
+  isRetryTopic,
+  PermName,
+  RETRY_GROUP_TOPIC_PREFIX,
+  validateTopic,
+} from '@apogee/protocol'
 import { usableMemoryBytes } from '../../config/place-defaults.ts'
 import { nodeNameOf } from '../../node-names.ts'
 import { programBuild } from '../../own-package.ts'
@@ -13,6 +19,8 @@ import { invalid } from '../options/settings.ts'
 import { type ClusterNode, EmbeddedNode, type NodeDeps, type Server } from './node.ts'
 
 const REGISTERED_POLL_MS = 2
+/** Less than the 3 s after which clients give up on a route lookup. */
+const LOOKUP_WAIT_MS = 2000
 
 export interface BrokerServer extends Server {
   readonly services: BrokerServices
@@ -93,6 +101,28 @@ export class BrokerNode
     if (services !== null) await createTopics(services, topics)
   }
 
+  /**
+   * Creates a topic that a client has looked up, unless it exists or must not be created. Resolves when the NameServers
+   * know it.
+   */
+  async createForLookup(topic: string): Promise<void> {
+    const { services } = this
+    if (services === null || this.isPaused) return
+    const { config, groups, outer, retryOwners, topics } = services
+    if (validateTopic(topic) !== null || topics.isSystemTopic(topic)) return
+    if (topics.select(topic) === undefined) {
+      if (isRetryTopic(topic)) {
+        const group = topic.slice(RETRY_GROUP_TOPIC_PREFIX.length)
+        retryOwners.createForPull(group, groups.select(group)?.retryQueueNums ?? 1)
+      } else if (isDlqTopic(topic)) {
+        topics.createInSendBack(topic, 1, PermName.READ | PermName.WRITE)
+      } else if (config.values.autoCreateTopicEnable) {
+        topics.update([topicUpdate(services, topic, { type: 'mixed' })])
+      }
+    }
+    await outer.waitUntilRegistered(LOOKUP_WAIT_MS)
+  }
+
   /** Whether this slave has all topics of its master, with the same numbers of queues. */
   hasTopicsOf(master: BrokerServices): boolean {
     const own = this.services?.topics
@@ -163,24 +193,31 @@ export class BrokerNode
   }
 }
 
+function topicUpdate(
+  { config, topics }: BrokerServices,
+  topicName: string,
+  options: ClusterTopicOptions,
+) {
+  const { order = false, queues = config.values.defaultTopicQueueNums, type } = options
+  const messageType = type === undefined ? options.messageType : String(type).toUpperCase()
+  return {
+    topicName,
+    readQueueNums: queues,
+    writeQueueNums: queues,
+    perm: PermName.READ | PermName.WRITE,
+    topicFilterType: 'SINGLE_TAG' as const,
+    topicSysFlag: 0,
+    order,
+    attributes: typeAttribute(messageType, topics.select(topicName)?.attributes),
+  }
+}
+
 async function createTopics(
-  { config, files, outer, topics }: BrokerServices,
+  services: BrokerServices,
   wanted: Iterable<readonly [string, ClusterTopicOptions]>,
 ): Promise<void> {
-  const updates = [...wanted].map(([topicName, options]) => {
-    const { order = false, queues = config.values.defaultTopicQueueNums, type } = options
-    const messageType = type === undefined ? options.messageType : String(type).toUpperCase()
-    return {
-      topicName,
-      readQueueNums: queues,
-      writeQueueNums: queues,
-      perm: PermName.READ | PermName.WRITE,
-      topicFilterType: 'SINGLE_TAG' as const,
-      topicSysFlag: 0,
-      order,
-      attributes: typeAttribute(messageType, topics.select(topicName)?.attributes),
-    }
-  })
+  const { files, outer, topics } = services
+  const updates = [...wanted].map(([name, options]) => topicUpdate(services, name, options))
   if (updates.length === 0) return
   for (const { topicName, writeQueueNums } of updates) {
     const problem = validateTopic(topicName)

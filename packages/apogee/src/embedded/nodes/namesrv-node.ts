@@ -11,29 +11,27 @@ import { EmbeddedNode, type NodeDeps, type Server } from './node.ts'
  */
 const PATIENT_IDLE_S = 86_400
 
+interface NamesrvNodeDeps extends NodeDeps {
+  readonly accessValues: () => AccessValues
+  readonly onMissingRoute: (topic: string) => Promise<void> | null
+}
+
 /** A NameServer of a cluster. A restart keeps its KV configuration and loses what it knew about brokers. */
-export class NamesrvNode extends EmbeddedNode<Server> {
+export class NamesrvNode extends EmbeddedNode<Server, NamesrvNodeDeps> {
   private readonly folder: string
   private readonly isVirtual: boolean
-  private readonly accessValues: () => AccessValues
 
-  constructor(
-    index: number,
-    root: string,
-    isVirtual: boolean,
-    deps: NodeDeps & { accessValues: () => AccessValues },
-  ) {
+  constructor(index: number, root: string, isVirtual: boolean, deps: NamesrvNodeDeps) {
     const name = `namesrv-${index + 1}`
     super(name, deps)
     this.folder = `${root}/${name}`
     this.isVirtual = isVirtual
-    this.accessValues = deps.accessValues
   }
 
   protected async boot(env: Env): Promise<Server> {
-    const { log } = this.deps
+    const { accessValues, log, onMissingRoute } = this.deps
     const values = {
-      ...this.accessValues(),
+      ...accessValues(),
       listenPort: 0,
       bindAddress: '127.0.0.1',
       kvConfigPath: `${this.folder}/kvConfig.json`,
@@ -45,6 +43,7 @@ export class NamesrvNode extends EmbeddedNode<Server> {
       log,
       tls: defaultIdentity,
       keepsHistory: true,
+      onMissingRoute,
       accessFacts: () => ({ tls: DEFAULT_TLS_STATUS }),
     })
     const { port } = await server.start()

@@ -104,6 +104,11 @@ export interface ClusterOptions {
   slaves?: number
   /** In mode `'raft'`, adds a witness to each group, which votes but stores no messages. `slaves` then defaults to 1. */
   witness?: boolean
+  /**
+   * In mode `'raft'`, puts a load balancer in front of each group and makes it the group's `dLegerClientAddress`. Java and
+   * Go clients then follow an election at once, instead of at their next route refresh. Default false.
+   */
+  stableAddress?: boolean
   /** Adds a second site, `cluster.standby`, with one NameServer and a standby of each master. Requires real time. */
   standby?: boolean
   /** Number of NameServers, from 1 to 16. Default 1. */
@@ -124,6 +129,12 @@ export interface ClusterOptions {
    * its number of queues (`{ orders: 4 }`) or its settings (`{ orders: { queues: 4, order: true } }`).
    */
   topics?: readonly string[] | Readonly<Record<string, number | ClusterTopicOptions>>
+  /**
+   * Creates a topic when a client looks up its route, so that Java and Go consumers need not wait for a route refresh to
+   * find a new topic or their retry topic. Such a topic has the type `'mixed'`. With `autoCreateTopicEnable: false` in
+   * `config`, only retry and dead-letter topics are created. Default false.
+   */
+  lookupCreatesTopics?: boolean
   /**
    * Enables access control on all nodes and creates these users, for example `{ shop: { sendsTo: ['orders'] } }`. Clients
    * then need `cluster.credentials(name)`; the cluster's own methods do not. In a reopened store, these users replace
@@ -155,6 +166,8 @@ export interface ClusterSettings {
   /** Slaves of each master. */
   readonly slaves: number
   readonly witness: boolean
+  readonly stableAddress: boolean
+  readonly lookupCreatesTopics: boolean
   readonly standby: boolean
   /** At the second site: returns the NameServers of the first. */
   readonly standbyOf?: () => readonly string[]

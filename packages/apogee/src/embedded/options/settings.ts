@@ -34,11 +34,13 @@ const OPTIONS = {
   masters: true,
   slaves: true,
   witness: true,
+  stableAddress: true,
   standby: true,
   nameservers: true,
   store: true,
   config: true,
   topics: true,
+  lookupCreatesTopics: true,
   users: true,
   time: true,
   grpc: true,
@@ -101,8 +103,12 @@ export function clusterSettings(options: ClusterOptions): ClusterSettings {
   }
   if (time === 'virtual' && options.standby)
     throw invalid('time: virtual is not supported with a standby')
+  if (options.stableAddress && shape.mode !== 'raft')
+    throw invalid('stableAddress: requires raft mode')
   return {
     ...shape,
+    stableAddress: Boolean(options.stableAddress),
+    lookupCreatesTopics: Boolean(options.lookupCreatesTopics),
     standby: Boolean(options.standby),
     witness: Boolean(options.witness),
     nameservers,
@@ -128,6 +134,7 @@ export function standbySettings(
     mode: mode === 'raft' ? mode : 'multi-master',
     slaves: 0,
     witness: false,
+    stableAddress: false,
     nameservers: 1,
     topics: [],
     store: typeof store === 'string' ? store : { folder: `${store.folder}/standby` },
@@ -163,7 +170,7 @@ function shapeOf(options: ClusterOptions): Pick<ClusterSettings, 'mode' | 'maste
 export function brokerConfig(
   settings: ClusterSettings,
   { brokerId, index }: BrokerPlace,
-  { haListenPort = 0, peerPorts, ...facts }: BrokerFacts,
+  { haListenPort = 0, peerPorts, stableKeys, ...facts }: BrokerFacts,
 ): BrokerConfig {
   const given = settings.config(index, brokerId)
   const own = Object.keys(given).find((key) => OWN_KEYS.has(key))
@@ -180,6 +187,7 @@ export function brokerConfig(
     ...(settings.time === 'virtual' ? PATIENT : {}),
     ...accessKeysOf(settings, given),
     ...given,
+    ...stableKeys,
     ...facts,
   }
   const entries = new Map(Object.entries(keys).map(([key, value]) => [key, String(value)]))
@@ -223,6 +231,8 @@ export interface BrokerFacts {
   readonly namesrvAddr: string
   readonly storePathRootDir: string
   readonly haListenPort?: number | undefined
+  /** With the option `stableAddress`: the group's address, and the port of this member behind it. */
+  readonly stableKeys?: BrokerKeys | undefined
   /** Ports on which the members of a Raft group reach each other, by brokerId. Used only in mode `'raft'`. */
   readonly peerPorts: readonly number[]
 }
