@@ -26,6 +26,7 @@ import { fixedRateScenarios } from './scenarios/fixed-rate.ts'
 import { grpcIdle } from './scenarios/grpc-idle.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
 import { integrity } from './scenarios/integrity.ts'
+import { junit } from './scenarios/junit.ts'
 import { masters } from './scenarios/masters.ts'
 import { memory } from './scenarios/memory.ts'
 import { pop } from './scenarios/pop.ts'
@@ -72,6 +73,7 @@ const scenarios: readonly Scenario[] = [
   queues,
   scale,
   start,
+  junit,
   restart,
   convert,
   memory,

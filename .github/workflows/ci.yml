@@ -81,7 +81,7 @@ jobs:
           path: .cache
           key: e2e${{ matrix.run }}-${{ matrix.section }}-${{ hashFiles('e2e/**') }}
           restore-keys: e2e${{ matrix.run }}-${{ matrix.section }}-
-      - if: ${{ contains(fromJSON('["cli", "containers", "kubernetes", "monitoring"]'), matrix.section) }}
+      - if: ${{ contains(fromJSON('["cli", "containers", "junit", "kubernetes", "monitoring"]'), matrix.section) }}
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -204,7 +204,12 @@ export async function h2specProgram(): Promise<string> {
 }
 
 /** Each set of conda-forge packages has its own folder in the cache, so that a suite installs only the set that it uses. */
-const CONDA_LISTS = { conda: 'packages.txt', 'conda-s3': 's3.txt' } as const
+const CONDA_LISTS = {
+  conda: 'packages.txt',
+  'conda-s3': 's3.txt',
+  'jdk-8': 'jdk-8.txt',
+  'jdk-25': 'jdk-25.txt',
+} as const
 
 /** A program of the conda-forge packages listed in e2e/conda, installed with micromamba: the path of its binary. */
 export async function condaProgram(

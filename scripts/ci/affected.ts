@@ -10,7 +10,7 @@ import { UsageError } from './options.ts'
 const ALWAYS = ['test', 'slow']
 const LONG = ['real-time', 'simulator']
 /** These install or deploy the packages, which include the manual. */
-const PACKAGED = ['package', 'recipes', 'frameworks', 'containers', 'kubernetes']
+const PACKAGED = ['package', 'recipes', 'frameworks', 'junit', 'containers', 'kubernetes']
 
 /** The first rule that matches a path names the suites that it affects, apart from those that import it. */
 const RULES: readonly { readonly paths: readonly string[]; readonly suites: readonly string[] }[] =
@@ -24,6 +24,7 @@ const RULES: readonly { readonly paths: readonly string[]; readonly suites: read
       paths: ['site/{*,.*}', 'site/.vitepress/**', 'scripts/site.ts', 'scripts/site/**'],
       suites: ['site'],
     },
+    { paths: ['java/**'], suites: ['junit'] },
     { paths: ['e2e/programs/**'], suites: ['differential', 'matrix'] },
     { paths: ['deploy/helm/**'], suites: ['cli', 'kubernetes', 'monitoring', 'package'] },
     { paths: ['deploy/**', 'Dockerfile'], suites: ['cluster', 'monitoring', ...PACKAGED] },

@@ -24,6 +24,7 @@ export const LONG_FILES: readonly string[] = [
   'e2e/frameworks/{java-integrations,java-pages,project-pages,quick-start}.test.ts',
   'e2e/hostile/hostile.test.ts',
   'e2e/integrity/{operator,sweep}.test.ts',
+  'e2e/junit/junit.test.ts',
   'e2e/recipes/pages.test.ts',
   // Further scenarios of a feature that the release run tests in another file.
   'e2e/bridges/bridges.test.ts',

@@ -128,6 +128,7 @@ export const SUITES: readonly Suite[] = [
   ),
   e2e('kill', { concurrency: 1, gateFile: 'e2e/kill/kill.test.ts' }),
   e2e('frameworks', { concurrency: 1 }),
+  e2e('junit', { concurrency: 1 }),
   e2e('site', { concurrency: 1, tools: ['chromium'] }),
   { name: 'real-time', kind: 'long', files: longRealTimeTests },
   e2e('aging', { concurrency: 2, gateFile: 'e2e/aging/*.test.ts' }),
