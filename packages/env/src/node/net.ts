@@ -1,5 +1,6 @@
+import { X509Certificate } from 'node:crypto'
 import { createServer, isIP, type Server, Socket as StreamSocket } from 'node:net'
-import { type ConnectionOptions, connect as connectTls } from 'node:tls'
+import { type ConnectionOptions, connect as connectTls, type PeerCertificate } from 'node:tls'
 import { LimitedLog, type Logger, silentLogger } from '@apogee/base'
 import { NetFailure } from '../failures.ts'
 import { deliverLent } from '../lent-bytes.ts'
@@ -205,7 +206,16 @@ function tlsOptions(tls: NonNullable<ConnectOptions['tls']>, host: string): Conn
   const options: ConnectionOptions = { host: name || host, secureContext: secureContextOf(tls) }
   if (tls.rejectUnauthorized !== undefined) options.rejectUnauthorized = tls.rejectUnauthorized
   if (tls.checkServerIdentity) options.checkServerIdentity = tls.checkServerIdentity
+  else if (isIP(name) === 6)
+    options.checkServerIdentity = (_, peer) => checkIpv6Identity(name, peer)
   // SNI allows neither an address nor a trailing dot (RFC 6066).
   if (isIP(name) === 0) options.servername = name.replace(/\.$/, '')
   return options
+}
+
+/** Node.js 24.18 takes an IPv6 address for a host name, and so rejects every certificate. */
+function checkIpv6Identity(address: string, { raw }: PeerCertificate): Error | undefined {
+  if (new X509Certificate(raw).checkIP(address.split('%')[0]!) !== undefined) return undefined
+  const error = new Error(`the certificate's altnames do not list the address ${address}`)
+  return Object.assign(error, { code: 'ERR_TLS_CERT_ALTNAME_INVALID' })
 }

@@ -303,6 +303,7 @@ test('a client sends a host name as SNI, but no address, and applies its protoco
   equal(await answer('127.0.0.1'), 'false')
   equal(await answer('localhost', { servername: '127.0.0.1' }), 'false')
   match(await answer('localhost', { servername: 'other.example' }), /altnames/)
+  match(await answer('localhost', { servername: '::1' }), /altnames do not list the address ::1/)
   match(await answer('localhost', { minVersion: 'TLSv1.3' }), /protocol version/)
   equal(await answer('localhost', { secureProtocol: 'TLSv1_2_method' }), 'localhost')
   match(
