@@ -287,3 +287,23 @@ test('backups need a claim only without a remote, and a remote needs its Secret'
     match((await warnings(settings)).join(), warning)
   }
 })
+
+test('several Raft groups prefer leaders on different nodes, and a second group restarts no pod', async () => {
+  const rendered = async (...settings: string[]): Promise<[conf: string, pod: string]> => {
+    const objects = await render(settings)
+    const pod = find(objects, 'StatefulSet', '-raft-a').spec.template
+    return [JSON.stringify(find(objects, 'ConfigMap', '-config')), JSON.stringify(pod)]
+  }
+  const [one, two] = [await rendered(), await rendered('groups=2')]
+  doesNotMatch(one[0], /preferredLeaderId/)
+  match(two[0], /\\npreferredLeaderId=n0\\n/)
+  match(two[1], /"apps.kubernetes.io\/pod-index":"0"/)
+  equal(two[1], one[1])
+  const [own] = await rendered('groups=2', 'broker.config.preferredLeaderId=n1')
+  doesNotMatch(own, /preferredLeaderId=n0/)
+  // An upgrade with --reuse-values from an earlier chart has no such value.
+  for (const value of ['false', 'null']) {
+    const texts = await rendered('groups=2', `broker.spreadLeaders=${value}`)
+    doesNotMatch(texts.join(), /preferredLeaderId|pod-index/)
+  }
+})

@@ -142,6 +142,8 @@ broker:
   # Whether the pods of a StatefulSet run on different nodes: preferred, required or none.
   antiAffinity: preferred
   antiAffinityTopologyKey: kubernetes.io/hostname
+  # With several Raft groups: the first pod of each is its preferred leader, and prefers the node with the fewest such pods.
+  spreadLeaders: true
   disruptionBudget: true
   nodeSelector: {}
   tolerations: []

@@ -14,6 +14,10 @@ item of apogee.brokerSets). Values without storage, such as the proxy's, make a 
 {{- $sets := dict "key" "apogee/statefulset" "operator" "In" "values" (list .group.name .group.witness) -}}
 {{- $peers = dict "matchExpressions" (list $sets) -}}
 {{- end -}}
+{{- $leaders := dict -}}
+{{- if and (.group).group .values.spreadLeaders -}}
+{{- $leaders = dict "matchLabels" (set (include "apogee.selector" (list $root .component) | fromYaml) "apps.kubernetes.io/pod-index" "0") -}}
+{{- end -}}
 {{- $labels := include "apogee.labels" (list $root .component) | fromYaml -}}
 apiVersion: apps/v1
 kind: {{ empty $storage | ternary "Deployment" "StatefulSet" }}
@@ -38,7 +42,7 @@ spec:
     spec:
       {{- include "apogee.podBasics" (list $root false) | nindent 6 }}
       {{- include "apogee.placement" .values | nindent 6 }}
-      {{- include "apogee.spreading" (list .values $peers) | nindent 6 }}
+      {{- include "apogee.spreading" (list .values $peers $leaders) | nindent 6 }}
       {{- /* After SIGTERM, a former Raft leader forwards requests for up to 35 s before its shutdown begins. */}}
       {{- $forwardSeconds := hasKey .ports "raft" | ternary 35 0 }}
       terminationGracePeriodSeconds: {{ add .lingerSeconds $forwardSeconds $root.Values.shutdownTimeoutSeconds 15 }}
@@ -75,16 +79,23 @@ spec:
 {{- end }}
 {{- end -}}
 
-{{/* Affinity and topology spread. Takes the server's values, and the selector of the pods to keep apart. */}}
+{{/* Affinity and topology spread. Takes the server's values, and the selectors of its peers and of the preferred leaders. */}}
 {{- define "apogee.spreading" -}}
 {{- $values := first . -}}
-{{- $term := dict "topologyKey" $values.antiAffinityTopologyKey "labelSelector" (last .) -}}
+{{- $term := dict "topologyKey" $values.antiAffinityTopologyKey "labelSelector" (index . 1) -}}
 {{- $terms := dict "required" $term "preferred" (dict "weight" 100 "podAffinityTerm" $term) -}}
 {{- $affinity := $values.affinity | default dict | deepCopy -}}
 {{- with get $terms $values.antiAffinity -}}
 {{- $key := print $values.antiAffinity "DuringSchedulingIgnoredDuringExecution" -}}
 {{- $rules := $affinity.podAntiAffinity | default dict -}}
 {{- $_ := set $affinity "podAntiAffinity" (set $rules $key (append (get $rules $key | default list) .)) -}}
+{{- end -}}
+{{- if and (last .) (ne $values.antiAffinity "none") -}}
+{{- /* The weight is low, because it matters more that the members of one group are apart. */ -}}
+{{- $leaders := dict "weight" 10 "podAffinityTerm" (dict "topologyKey" $values.antiAffinityTopologyKey "labelSelector" (last .)) -}}
+{{- $key := "preferredDuringSchedulingIgnoredDuringExecution" -}}
+{{- $rules := $affinity.podAntiAffinity | default dict -}}
+{{- $_ := set $affinity "podAntiAffinity" (set $rules $key (append (get $rules $key | default list) $leaders)) -}}
 {{- end -}}
 affinity: {{- toYaml $affinity | nindent 2 }}
 {{- with $values.topologySpreadConstraints }}

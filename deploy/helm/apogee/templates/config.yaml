@@ -7,6 +7,10 @@ kind: ConfigMap
 metadata: {{- include "apogee.metadata" (list . "config" (print $name "-config")) | nindent 2 }}
 data:
   broker.conf: | {{- include "apogee.brokerConf" . | nindent 4 }}
+    {{- /* This is outside the pods' checksum, so that a second group does not restart the first. */}}
+    {{- if and .Values.broker.spreadLeaders (eq .Values.mode "raft") (gt (int .Values.groups) 1) (not (hasKey (.Values.broker.config | default dict) "preferredLeaderId")) }}
+    preferredLeaderId=n0
+    {{- end }}
   namesrv.conf: | {{- include "apogee.namesrvConf" . | nindent 4 }}
   {{- range include "apogee.brokerSets" . | fromJsonArray }}
   {{- if .group }}
