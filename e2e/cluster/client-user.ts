@@ -91,6 +91,17 @@ export class ClientUser {
     )
   }
 
+  /** Waits until a message is acknowledged after this call, and received. Others may still be missing. */
+  async waitForDelivery(): Promise<void> {
+    const earlier = this.traffic.acknowledged.length
+    const isDelivered = async (): Promise<boolean> => {
+      const received = new Set((await this.driver.received(0)).map(({ body }) => body))
+      return this.traffic.acknowledged.slice(earlier + 1).some(({ body }) => received.has(body))
+    }
+    const options = { pollMs: 500, state: () => this.summary }
+    await until(`${this.name} receives a new message`, DRAIN_MS, isDelivered, options)
+  }
+
   /** Waits until new messages are acknowledged, and until the consumer has received them and all earlier ones. */
   async catchUp(): Promise<void> {
     await this.traffic.waitForAcknowledged(CATCH_UP_SENDS, DRAIN_MS, `sends of ${this.name}`)
@@ -143,7 +154,7 @@ export class ClientUser {
   }
 
   /** Waits until the consumer has received every message that is acknowledged so far. */
-  private async drain(): Promise<void> {
+  async drain(): Promise<void> {
     const sent = [...this.traffic.acknowledged]
     let expected = sent.length
     let missing: string[] = []

@@ -1,4 +1,4 @@
-// A container that stands for a machine with systemd: Apogee's image, with the programs and libraries of this machine.
+// A container that stands for a machine with systemd: an image, with the programs and libraries of this machine.
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Place } from '../faults/network/switched-network.ts'
@@ -9,7 +9,15 @@ import { podman, tryPodman } from './podman.ts'
 const SYSTEMD = '/usr/lib/systemd'
 const JOURNAL = ['systemd-journald.service', 'systemd-journald.socket']
 /** Empty targets take the place of systemd's own, so that none of this machine's services start. */
-const TARGETS = ['sysinit', 'basic', 'multi-user', 'network-online', 'local-fs', 'shutdown']
+const TARGETS = [
+  'sysinit',
+  'basic',
+  'multi-user',
+  'network-online',
+  'local-fs',
+  'shutdown',
+  'timers',
+]
 const BOOT_MS = 60_000
 
 export class SystemdMachine {
@@ -30,6 +38,8 @@ export class SystemdMachine {
       ['run', '--detach', '--replace', '--pull=never', '--name', place.name, '--user=0'],
       // The hardening of the units needs mount namespaces.
       ['--systemd=always', '--cap-add=SYS_ADMIN', '--security-opt=apparmor=unconfined'],
+      // keepalived sends raw packets, and adds addresses to the machine's own network namespace.
+      ['--cap-add=NET_ADMIN', '--cap-add=NET_RAW'],
       ['--no-healthcheck', '--workdir=/', `--network=ns:/run/netns/${place.name}`],
       [...hosts].map(([host, address]) => `--add-host=${host}:${address}`),
       ['bin', 'sbin', 'lib'].map((name) => `--volume=/usr/${name}:/usr/${name}:ro`),
@@ -40,11 +50,26 @@ export class SystemdMachine {
     ]
     await podman(...words.flat())
     const machine = new SystemdMachine(place.name)
+    await machine.waitForSystemd()
+    return machine
+  }
+
+  /** Kills all processes at once. The files stay, including data that was not synced. */
+  async powerOff(): Promise<void> {
+    await podman('kill', this.name)
+    await podman('wait', this.name)
+  }
+
+  async powerOn(): Promise<void> {
+    await podman('start', this.name)
+    await this.waitForSystemd()
+  }
+
+  private async waitForSystemd(): Promise<void> {
     const isUp = async (): Promise<boolean> =>
-      (await machine.tryRun('systemctl is-active multi-user.target systemd-journald')).stdout ===
+      (await this.tryRun('systemctl is-active multi-user.target systemd-journald')).stdout ===
       'active\nactive\n'
     await until('systemd runs', BOOT_MS, isUp)
-    return machine
   }
 
   /** Runs shell commands as root, and returns their output. Rejects, with the journal, when one of them fails. */

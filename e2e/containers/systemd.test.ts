@@ -3,41 +3,31 @@ import { equal, match, notEqual, ok } from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { SwitchedNetwork } from '../faults/network/switched-network.ts'
 import { rootFolder } from '../harness/builds.ts'
-import { temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
-import { apogeeImage, removeContainers } from './podman.ts'
-import { SystemdMachine } from './systemd-machine.ts'
+import { Machines, WAIT_MS } from './generated-cluster.ts'
+import type { SystemdMachine } from './systemd-machine.ts'
 
 const SUBNET = 61
-const HOSTS = ['mq1', 'mq2', 'mq3']
 const BROKER = 'apogee-broker@broker-a'
-const WAIT_MS = 120_000
-const NAMES = HOSTS.map((host) => `DNS:${host}.example.com`).join(',')
-const CERTIFICATE = `cd /shared
-openssl req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=mq \\
-  -addext subjectAltName=${NAMES} -keyout server.key -out server.pem
-cp server.pem ca.pem`
 
 const page = readFileSync(join(rootFolder, 'docs/operating/deploy.md'), 'utf8')
-const blocks = [...page.matchAll(/```sh\n +# on (.+)\n([^`]+)```/g)]
-const [secondBroker, moveStore, restore] = [...page.matchAll(/^```sh\n([^`]+)```/gm)].map(
+const [generate, unpack, install, check] = [...page.matchAll(/```sh\n *# on .+\n([^`]+)```/g)].map(
+  (found) => `cd /shared\n${found[1]}`,
+)
+const [moveStore, restore] = [...page.matchAll(/^```sh\n([^#][^`]+)```/gm)].map(
   (found) => found[1]!,
 )
 
-let network: SwitchedNetwork
+let site: Machines
 let machines: SystemdMachine[] = []
 
-/** Runs the next block of the page on the machines that it names. */
-async function nextStep(): Promise<string> {
-  const [, where, script] = blocks.shift()!
-  const outputs = machines.map(async (machine, index) =>
-    where === 'each machine' || where!.includes(HOSTS[index]!)
-      ? await machine.run(`MEMBER=n${index}\n${script}`)
-      : '',
-  )
-  return (await Promise.all(outputs)).join('')
+function installOn(index: number): string {
+  return install!.replace('HOST', `mq${index + 1}.example.com`).trimEnd()
+}
+
+function installEverywhere(): Promise<string[]> {
+  return Promise.all(machines.map((machine, index) => machine.run(installOn(index))))
 }
 
 async function property(machine: SystemdMachine, name: string): Promise<string> {
@@ -45,41 +35,34 @@ async function property(machine: SystemdMachine, name: string): Promise<string> 
 }
 
 before(async () => {
-  const image = await apogeeImage()
-  network = await SwitchedNetwork.create('apogee-systemd', SUBNET, HOSTS.length)
-  const { places } = network
-  const hosts = new Map(places.map(({ address }, i) => [`${HOSTS[i]}.example.com`, address]))
-  const shared = temporaryFolder('shared')
-  machines = await Promise.all(
-    places.map((place) => SystemdMachine.boot(image, place, hosts, shared)),
-  )
+  site = await Machines.boot(SUBNET, 3)
+  machines = site.all
 })
 
-after(async () => {
-  await removeContainers(...network.places.map(({ name }) => name))
-  await network.dispose()
-})
+after(() => site.remove())
 
 test('the steps of the manual give a cluster that takes messages', async () => {
-  const [first, ...others] = machines as [SystemdMachine, ...SystemdMachine[]]
-  await nextStep()
-  await nextStep()
-  await first.run(`cp -r /etc/apogee/secrets /shared\n${CERTIFICATE}`)
-  for (const other of others) await other.run('cp -r /shared/secrets /etc/apogee')
-  await nextStep()
-  for (const one of machines) await one.run('cp /shared/*.pem /shared/*.key /etc/apogee')
-  await nextStep()
-  await nextStep()
+  const first = machines[0]!
+  await Promise.all(machines.map((machine) => machine.run(unpack!)))
+  await first.run(generate!)
+  match((await first.tryRun(installOn(1))).stderr, /is for mq2.example.com, which does not resolve/)
+  await installEverywhere()
   match(await property(first, 'StatusText'), /broker-a\/n0 has started/)
-  const ready = `node -e "fetch('http://127.0.0.1:8082/readyz').then((r) => process.exit(r.ok ? 0 : 1))"`
-  for (const one of machines)
-    await until('the broker is ready', WAIT_MS, async () => (await one.tryRun(ready)).code === 0)
-  await nextStep()
-  await nextStep()
-  equal(blocks.length, 0)
+  const admin =
+    'APOGEE_ACCESS_KEY=admin APOGEE_SECRET_KEY=$(cat /etc/apogee/secrets/admin.password)'
+  await site.waitForDoctor(`${admin} apogee doctor -n '${site.namesrvAddr}'`)
+  await first.run(check!)
   match(await first.run('apogee send orders first'), /SEND_OK/)
   const stranger = 'HOME=/tmp apogee send orders second -n mq1.example.com:9876'
-  match((await first.tryRun(`${stranger} --tls-ca /etc/apogee/ca.pem`)).stderr, /sign/)
+  match((await first.tryRun(stranger)).stderr, /sign/)
+  equal(await first.run('find /etc/apogee -type f ! -perm 600'), '')
+})
+
+test('a second installation changes and restarts nothing', async () => {
+  const pid = await property(machines[0]!, 'MainPID')
+  for (const output of await installEverywhere()) match(output, /^running: .*\n$/)
+  equal(await property(machines[0]!, 'MainPID'), pid)
+  match((await machines[0]!.tryRun(installOn(1))).stderr, /but this machine is mq1/)
 })
 
 test('the steps of the manual restore the group', async () => {
@@ -87,9 +70,8 @@ test('the steps of the manual restore the group', async () => {
   await first.run('apogee backup -b broker-a --to /backups/broker-a; apogee send orders later')
   await Promise.all(machines.map((one) => one.run(moveStore!)))
   await first.run(restore!)
-  await Promise.all(machines.map((one) => one.run(`systemctl enable --now ${BROKER}`)))
-  const isServing = async (): Promise<boolean> => (await first.tryRun('apogee doctor')).code === 0
-  await until('the group is healthy', WAIT_MS, isServing)
+  await installEverywhere()
+  await site.waitForDoctor('apogee doctor')
   const tail = "apogee tail orders --from first --no-follow --format '{{body}}'"
   equal(await first.run(tail), 'first\n')
 })
@@ -97,12 +79,32 @@ test('the steps of the manual restore the group', async () => {
 test('a reload applies a changed key, and fails on a mistake', async () => {
   const machine = machines[0]!
   const reload = (hours: string): string =>
-    `sed -i 's/^fileReservedTime.*/fileReservedTime = ${hours}/' /etc/apogee/broker-a.conf; systemctl reload ${BROKER}`
+    `sed -i '/^fileReservedTime/d; 1a fileReservedTime = ${hours}' /etc/apogee/broker-a.conf; systemctl reload ${BROKER}`
   notEqual((await machine.tryRun(reload('many'))).code, 0)
   await machine.run(reload('100'))
   const isLogged = async (): Promise<boolean> =>
     /config_reloaded.*"fileReservedTime":"100"/.test(await machine.run(`journalctl -o cat`))
   await until('the change is logged', WAIT_MS, isLogged)
+})
+
+test('a second group starts beside the first, and an edited file is not replaced silently', async () => {
+  const first = machines[0]!
+  match(await first.run(installOn(0)), /^kept \/etc\/apogee\/broker-a.conf/)
+  const pid = await property(first, 'MainPID')
+  await first.run('apogee cluster generate --out /shared/mq --masters 2')
+  match((await first.tryRun(installOn(0))).stderr, /nothing was installed.*broker-a.conf/)
+  equal(await first.run('ls /etc/apogee'), 'broker-a.conf\nnamesrv.conf\nsecrets\n')
+  const [, copy] = /^saved \S+ as (.+)$/m.exec(await first.run(`${installOn(0)} --force`))!
+  match(await first.run(`cat ${copy}`), /fileReservedTime = 100/)
+  await installEverywhere()
+  await until('each group has its preferred leader', WAIT_MS, async () => {
+    const route = await first.run('apogee cluster list')
+    return [/broker-a.*mq1.example.com:10911/, /broker-b.*mq2.example.com:10921/].every((master) =>
+      route.split('\n').some((line) => master.test(line) && /leader|master/i.test(line)),
+    )
+  })
+  await site.waitForDoctor('apogee doctor')
+  equal(await property(first, 'MainPID'), pid)
 })
 
 test('a broker has no privileges, returns after a kill, and stops cleanly', async () => {
@@ -132,18 +134,8 @@ test('a start with a wrong configuration fails, and is not repeated', async () =
 
 test('the proxy starts from its sample', async () => {
   const machine = machines[1]!
-  await machine.run(`cp /usr/local/lib/node_modules/apogee/conf/rmq-proxy.json /etc/apogee
+  await machine.run(`cp /opt/apogee/lib/apogee/conf/rmq-proxy.json /etc/apogee
+      cp /opt/apogee/lib/apogee/conf/systemd/apogee-proxy.service /etc/systemd/system
       systemctl start apogee-proxy`)
   equal(await machine.run('systemctl is-active apogee-proxy'), 'active\n')
-})
-
-test('a second broker has its own HTTP port and the shared TLS options', async () => {
-  const machine = machines[2]!
-  await machine.run(`cd /etc/apogee
-    cp -p broker-a.conf broker-b.conf
-    sed -i '/dLeger/Id; /^brokerName/d' broker-b.conf
-    printf 'brokerName=broker-b\\nlistenPort=10921\\ngrpcServerPort=8091\\n' >> broker-b.conf`)
-  await machine.run(secondBroker!)
-  await machine.run(`node -e "fetch('http://127.0.0.1:8092/livez')"`)
-  match(await machine.run('journalctl -o cat -t apogee-broker@broker-b'), /enforcing/)
 })

@@ -102,6 +102,8 @@ export const SUITES: readonly Suite[] = [
       '/usr/lib/systemd/systemd=systemd',
       'haproxy',
       'debootstrap',
+      'keepalived',
+      NFT,
     ],
   }),
   e2e('exchange', { concurrency: 3 }),

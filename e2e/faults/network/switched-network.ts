@@ -66,6 +66,12 @@ export class SwitchedNetwork {
     return second
   }
 
+  /** Disconnects a place from the switch, or connects it again. */
+  async setPlugged(place: Place, isPlugged: boolean): Promise<void> {
+    const port = `${this.bridge}p${this.places.indexOf(place)}`
+    await run('ip', 'link', 'set', port, ...(isPlugged ? ['master', this.bridge] : ['nomaster']))
+  }
+
   /** Ends all cuts. */
   async mend(): Promise<void> {
     for (const { command } of this.places) {

@@ -38,6 +38,11 @@ export function launcherPath(): string {
   return fileURLToPath(new URL('../bin/apogee.js', import.meta.url))
 }
 
+/** Returns the text of a file in the package's `conf` directory. */
+export function shippedFile(path: string): string {
+  return readFileSync(new URL(`../conf/${path}`, import.meta.url), 'utf8')
+}
+
 /** Returns the program of the console's thread: a file of its own, which bundlers do not find by an import. */
 export function consoleWorkerUrl(): URL {
   const isSource = import.meta.url.endsWith('.ts')

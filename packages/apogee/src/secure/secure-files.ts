@@ -51,6 +51,20 @@ const CREDENTIALS = [
   },
 ] as const
 
+/** The files in a folder of secrets: the administrator's first password, and the password of the servers. */
+export const SECRET_FILES: readonly string[] = CREDENTIALS.map(({ file }) => file)
+
+/** Returns the settings that turn access control on with the secrets in `folder`, a path on the server. */
+export function accessSettings(folder: string): [key: string, value: string][] {
+  return [
+    ...SWITCHES.map((key): [string, string] => [key, 'true']),
+    ...CREDENTIALS.map(({ file, json, key }): [string, string] => [
+      key,
+      json(`\${file:${folder}/${file}}`),
+    ]),
+  ]
+}
+
 /** Makes every later start on this store use access control. Throws CLI_FILE, CONFIG_UNREADABLE. */
 export async function secureStore(store: string, options: SecureOptions = {}): Promise<Secured> {
   const place = resolve(store)

@@ -19,6 +19,7 @@ import {
   RAFT_ALIAS,
   SLAVES_MAX,
 } from './cluster-plan.ts'
+import { addGenerate } from './generate/generate-command.ts'
 
 const LOG_LINES = { default: 100, max: 1_000_000 }
 const RUNNING_NODE =
@@ -31,7 +32,7 @@ const RUNNING_NODE =
 export function addClusterCommand(program: Command, session: Session): void {
   const cluster = program
     .command('cluster')
-    .description('run a cluster on this machine; inspect any cluster and its brokers')
+    .description('run a cluster on this machine; deploy or inspect any cluster')
     .addHelpText(
       'after',
       `${examples(
@@ -40,6 +41,7 @@ export function addClusterCommand(program: Command, session: Session): void {
         'apogee cluster --mode multi-master --masters 3 --detach',
         'apogee cluster kill leader',
         'apogee cluster status',
+        'apogee cluster generate --mode raft --hosts mq1,mq2,mq3 --out mq',
         'apogee cluster list',
       )}
 Each node is a separate process. Its subdirectory of --dir holds its
@@ -55,6 +57,8 @@ configuration (which you can edit), its log and its messages.
   addPause(cluster, session)
   addResume(cluster, session)
   addAddMaster(cluster, session)
+  cluster.commandsGroup('A cluster on your servers:')
+  addGenerate(cluster, session)
 }
 
 function addStart(cluster: Command, session: Session): void {

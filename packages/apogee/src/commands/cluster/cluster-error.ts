@@ -22,6 +22,8 @@ export type ClusterErrorCode =
   | 'CLUSTER_PORT_IN_USE'
   /** A new master does not have the topics and groups yet; `add-master` must be repeated. */
   | 'CLUSTER_MASTER_INCOMPLETE'
+  /** `generate` would replace a file that was edited, or that it did not write. */
+  | 'CLUSTER_FILE_EDITED'
 
 const EXIT_CODES: Readonly<Record<ClusterErrorCode, ExitCode>> = {
   CLUSTER_MODE_UNSUPPORTED: ExitCode.CONFIG,
@@ -32,6 +34,7 @@ const EXIT_CODES: Readonly<Record<ClusterErrorCode, ExitCode>> = {
   CLUSTER_NODE_FAILED: ExitCode.FAILURE,
   CLUSTER_PORT_IN_USE: ExitCode.FAILURE,
   CLUSTER_MASTER_INCOMPLETE: ExitCode.FAILURE,
+  CLUSTER_FILE_EDITED: ExitCode.FAILURE,
 }
 
 /** An error of `apogee cluster`. */

@@ -129,7 +129,7 @@ const FREE_IN_STEP = 4
  * ones.
  */
 const BROKERS_AFTER = 20
-const USUAL_NAMESRV_PORT = 9876
+export const USUAL_NAMESRV_PORT = 9876
 export const USUAL_BROKER_PORT = 10_911
 /** Bases to try when the usual ports are taken: the first one, the distance between two, and how many there are. */
 const OTHER_BASE = 20_000
@@ -181,7 +181,7 @@ export function planNodes(shape: ClusterShape, base: PortBase): PlannedNode[] {
 }
 
 /** The names of the nodes that `--standby` adds start with this. */
-const SECOND_SITE = 'site-2.'
+export const SECOND_SITE = 'site-2.'
 
 export function isAtSecondSite({ name }: { readonly name: string }): boolean {
   return name.startsWith(SECOND_SITE)

@@ -37,7 +37,11 @@ export function contextTls(flags: TlsFlags): ContextTls | null {
  * Checks the options and their files. If nodes verify each other, the certificate must list each of `hosts`. Rejects with
  * CLUSTER_OPTION_INVALID, TLS_FILE_UNREADABLE, TLS_IDENTITY_INVALID.
  */
-export async function checkTls(flags: TlsFlags, hosts: readonly string[]): Promise<void> {
+export async function checkTls(
+  flags: TlsFlags,
+  hosts: readonly string[],
+  hint = "add each to the certificate's subjectAltName, or use other values of --host and brokerIP1",
+): Promise<void> {
   const { problems, tls } = tlsSettings(flags, process.env)
   const problem = problems.find(({ severity }) => severity === 'error')
   if (problem !== undefined) throw invalid(formatProblem(problem))
@@ -57,9 +61,7 @@ export async function checkTls(flags: TlsFlags, hosts: readonly string[]): Promi
   throw new ClusterError(
     'CLUSTER_OPTION_INVALID',
     `${chain.path} does not list ${missing.join(' and ')}, at which the nodes reach each other`,
-    {
-      hint: "add each to the certificate's subjectAltName, or use other values of --host and brokerIP1",
-    },
+    { hint },
   )
 }
 

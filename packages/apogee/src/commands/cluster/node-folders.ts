@@ -15,12 +15,11 @@ import { ClusterError } from './cluster-error.ts'
 import {
   type BrokerRoleName,
   type ClusterMode,
-  GRPC_OFFSET,
   isAtSecondSite,
   type PlannedBroker,
   type PlannedNode,
-  STANDBY_OFFSET,
 } from './cluster-plan.ts'
+import { confText, layoutLines, propertyValue } from './conf-lines.ts'
 import { readJsonFile } from './json-file.ts'
 
 interface AnyNode {
@@ -268,7 +267,7 @@ function writeOnce(path: string, text: string): void {
 const YOURS = 'You can edit this file: apogee cluster never overwrites it.'
 
 function namesrvConf({ httpPort, port }: PlannedNode, folder: string, host: string): string {
-  return lines([
+  return confText([
     `# A NameServer. ${YOURS}`,
     `listenPort = ${port}`,
     `httpPort = ${httpPort}`,
@@ -284,27 +283,13 @@ function brokerConf(
   settings: readonly { readonly key: string; readonly value: string }[],
   host: string,
 ): string {
-  const { brokerName, port } = node
   const usual = [
     `# ${whoIs(node)} ${YOURS}`,
-    'brokerClusterName = DefaultCluster',
-    `brokerName = ${brokerName}`,
     ...about,
-    `# Also used: ${port - 2} for the VIP channel, and ports for replication, gRPC clients and metrics.`,
-    `listenPort = ${port}`,
-    ...(about.some((line) => line.startsWith('haListenPort'))
-      ? []
-      : [`haListenPort = ${port + 1}`]),
-    `grpcServerPort = ${port + GRPC_OFFSET}`,
-    `httpPort = ${node.httpPort}`,
     `bindAddress = ${host}`,
     `storePathRootDir = ${propertyValue(join(folder, 'store'))}`,
   ]
-  // A setting replaces the usual line of its key, because brokers warn of a key that stands twice.
-  const chosen = new Map(
-    settings.map(({ key, value }) => [key, `${key} = ${propertyValue(value)}`]),
-  )
-  return lines([...usual.filter((line) => !chosen.has(line.split(' = ')[0]!)), ...chosen.values()])
+  return confText(usual, settings)
 }
 
 function whoIs({ brokerId, brokerName, brokerRole, name }: PlannedBroker): string {
@@ -314,35 +299,17 @@ function whoIs({ brokerId, brokerName, brokerRole, name }: PlannedBroker): strin
   return brokerId === 0 ? 'A master.' : `Slave ${brokerId} of ${brokerName}.`
 }
 
-/** Returns the lines of the configuration that give the broker its role. */
+/** Returns the lines of the configuration that give the broker its name, role and ports. */
 function roleLines(node: PlannedBroker, nodes: readonly PlannedNode[], host: string): string[] {
-  const { brokerId, brokerName, brokerRole } = node
-  if (brokerRole !== 'DLEDGER') {
-    const hasSlaves = nodes.some((one) => one.kind === 'broker' && one.brokerRole === 'SLAVE')
-    return [
-      `brokerId = ${brokerId}`,
-      `brokerRole = ${brokerRole}`,
-      'flushDiskType = ASYNC_FLUSH',
-      // Promoted to a Raft group, it also listens two ports higher, which must not be its HTTP port.
-      ...(isAtSecondSite(node) ? [`haListenPort = ${node.port + STANDBY_OFFSET}`] : []),
-      ...(hasSlaves || nodes.some(isAtSecondSite) ? replicationLines(host) : []),
-    ]
-  }
-  const peers = nodes.flatMap((one) =>
-    one.kind === 'broker' && one.brokerName === brokerName && !isAtSecondSite(one)
-      ? [`n${one.brokerId}-${reachedAt(host)}:${one.port + 1}`]
-      : [],
-  )
-  const witness = nodes.filter((one) => one.kind === 'broker').find((one) => one.isWitness)
+  const brokers = nodes.filter((one) => one.kind === 'broker')
+  const members = brokers
+    .filter((one) => one.brokerName === node.brokerName && !isAtSecondSite(one))
+    .map((broker) => ({ broker, host: reachedAt(host) }))
+  const hasStandby = nodes.some(isAtSecondSite)
+  const hasSlaves = brokers.some(({ brokerRole }) => brokerRole === 'SLAVE')
   return [
-    'enableDLegerCommitLog = true',
-    `dLegerGroup = ${brokerName}`,
-    `dLegerPeers = ${peers.join(';')}`,
-    ...(witness === undefined ? [] : [`dLegerWitnesses = n${witness.brokerId}`]),
-    `dLegerSelfId = n${brokerId}`,
-    ...(nodes.some(isAtSecondSite)
-      ? [`haListenPort = ${node.port + STANDBY_OFFSET}`, ...replicationLines(host)]
-      : []),
+    ...layoutLines(node, members, hasStandby),
+    ...(hasSlaves || hasStandby ? replicationLines(host) : []),
   ]
 }
 
@@ -350,13 +317,4 @@ function roleLines(node: PlannedBroker, nodes: readonly PlannedNode[], host: str
 function replicationLines(host: string): string[] {
   if (host === LOOPBACK) return []
   return [isWildcard(host) ? `brokerIP2 = ${LOOPBACK}` : `haAllowedPeers = 127.0.0.0/8,::1,${host}`]
-}
-
-function lines(all: readonly string[]): string {
-  return `${all.join('\n')}\n`
-}
-
-/** Escapes backslashes and line ends, because a backslash begins an escape sequence in a properties file. */
-function propertyValue(text: string): string {
-  return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')
 }
