@@ -14,6 +14,7 @@ import { HandshakeQueue } from './handshake-queue.ts'
 import { LentReads } from './lent-reads.ts'
 import { NodeSocket, type NodeSocketOptions, plainAddress } from './net-socket.ts'
 import type { ProxyHeader } from './proxy-header.ts'
+import { guardStandardStreams } from './standard-streams.ts'
 import { secureContextOf } from './tls-context.ts'
 import { TlsReads } from './tls-reads.ts'
 import { type HandshakeDeps, TlsUpgrade } from './tls-upgrade.ts'
@@ -52,6 +53,7 @@ export class NodeNet implements Net {
   private readonly resolver: Resolver
 
   constructor(options: NodeNetOptions = {}) {
+    guardStandardStreams()
     this.socketOptions = {
       highWaterMark: options.highWaterMark ?? 1024 * 1024,
       lingerMs: options.lingerMs ?? 10_000,
