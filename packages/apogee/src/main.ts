@@ -7,6 +7,7 @@ import { runProgram } from './commands/program.ts'
  * a server could not be reached in time, 5 only a part was done, 130 and 143 a signal ended it before it was done.
  */
 export async function main(argv: readonly string[]): Promise<void> {
+  if (process.platform === 'win32') (await import('@apogee/env/node')).guardStandardStreams()
   const session = new Session(processIo(), (code) => process.exit(code))
   const code = await runProgram(argv.slice(2), session)
   if (code === null) return

@@ -203,3 +203,24 @@ test('a restored store has the sizes of its backup without any setting', async (
   equal(logSize(node), 128 * MIB)
   deepEqual(await cluster.allTexts(node, 'orders'), ['one'])
 })
+
+test('on Windows, a Raft group has small files, and keeps reserved names through kills', async () => {
+  const group = new RaftBrokers(1)
+  const { cluster, nodes } = group
+  const topics = ['CON', 'a|b%c']
+  for (const node of nodes) {
+    node.simHost.replaceDisk({ isWindows: true })
+    onVolume(node, 100 * GIB)
+  }
+  await group.start()
+  for (const topic of topics) {
+    const leader = await group.leader()
+    await cluster.send(leader, topic, 'one')
+    leader.kill()
+    await leader.start()
+    await group.untilSame()
+  }
+  const leader = await group.leader()
+  deepEqual(nodes.map(logSize), [64 * MIB, 64 * MIB, 64 * MIB])
+  for (const topic of topics) deepEqual(await cluster.allTexts(leader, topic), ['one'])
+})

@@ -23,8 +23,8 @@ export async function settleFileSizes(memory: MemoryServices, deps: BrokerDeps):
   // The store refuses to open during a restore, which must find the folder unchanged.
   if (disk.exists(`${root}/${RESTORE_FOLDER}`)) return
   loadFileSizes(config, files)
+  if (deps.fitsVolume === true || disk.isWindows === true) await chooseFileSizes(config, files)
   if (deps.fitsVolume !== true) return
-  await chooseFileSizes(config, files)
   const followed = isLogSizeOpen(config, files) ? await sizeOfReplicas(memory, deps) : null
   if (followed !== null) {
     await followFileSize(root, followed, files)

@@ -4,8 +4,10 @@
 //   orders    variant.1/Orders    variant.2/ORDERS
 //
 // The listing of the folders is the only record of the places. What collides is decided by `keyOf`, and how a name is
-// spelled on the disk by `pathIn` and `load`.
+// spelled on the disk by `claim` and `load`. A name that Windows refuses is respelled there, and always goes into a
+// subfolder, so that a copy on another system recognizes it.
 import type { Disk } from './ports.ts'
+import { fromWindowsName, windowsName } from './windows-names.ts'
 
 const VARIANT = /^variant\.([1-9]\d*)$/
 
@@ -15,6 +17,8 @@ export class NamePlaces {
   private readonly folder: string
   /** The variant of each name; 0 is the folder itself. Null until the first use. */
   private variants: Map<string, number> | null = null
+  /** The names that are spelled differently on the disk. */
+  private readonly spellings = new Map<string, string>()
   private readonly takenKeys = new Set<string>()
   private variantMax = 0
 
@@ -25,7 +29,8 @@ export class NamePlaces {
 
   /** Returns null if every name can have its usual place. A folder with variants keeps them on any file system. */
   static of(disk: Disk, folder: string): NamePlaces | null {
-    const isNeeded = ignoresCase(disk, folder) || disk.exists(`${folder}/variant.1`)
+    const isNeeded =
+      disk.isWindows === true || ignoresCase(disk, folder) || disk.exists(`${folder}/variant.1`)
     return isNeeded ? new NamePlaces(disk, folder) : null
   }
 
@@ -38,9 +43,10 @@ export class NamePlaces {
   /** Returns the path of a name that is about to be created. */
   claim(name: string): string {
     if (!this.load().has(name)) {
-      let variant = 0
+      const spelled = this.disk.isWindows === true ? windowsName(name) : name
+      let variant = spelled === name ? 0 : 1
       while (this.takenKeys.has(keyOf(variant, name))) variant++
-      this.add(variant, name)
+      this.add(variant, name, spelled)
     }
     return this.find(name)
   }
@@ -50,13 +56,14 @@ export class NamePlaces {
     const variant = this.load().get(name)
     if (variant === undefined || this.disk.exists(this.find(name))) return
     this.load().delete(name)
+    this.spellings.delete(name)
     this.takenKeys.delete(keyOf(variant, name))
   }
 
   /** Lists the names that exist, sorted. */
   list(): string[] {
     const names = this.folders().flatMap((folder) => this.disk.list(folder))
-    return [...new Set(names)].filter((name) => !VARIANT.test(name)).sort()
+    return [...new Set(names.map(fromWindowsName))].filter((name) => !VARIANT.test(name)).sort()
   }
 
   /** Returns the folders that have names, in the order in which to sync them. */
@@ -73,14 +80,17 @@ export class NamePlaces {
       return { variant, names: this.disk.list(this.folderOf(variant)) }
     })
     this.variants = new Map()
-    for (const { names, variant } of listings) for (const name of names) this.add(variant, name)
+    for (const { names, variant } of listings)
+      for (const spelled of names) this.add(variant, fromWindowsName(spelled), spelled)
     return this.variants
   }
 
-  private add(variant: number, name: string): void {
+  private add(variant: number, name: string, spelled: string): void {
     this.takenKeys.add(keyOf(variant, name))
     this.variantMax = Math.max(this.variantMax, variant)
-    if (!VARIANT.test(name) && !this.load().has(name)) this.load().set(name, variant)
+    if (VARIANT.test(name) || this.load().has(name)) return
+    this.load().set(name, variant)
+    if (spelled !== name) this.spellings.set(name, spelled)
   }
 
   private folderOf(variant: number): string {
@@ -88,7 +98,7 @@ export class NamePlaces {
   }
 
   private pathIn(variant: number, name: string): string {
-    return `${this.folderOf(variant)}/${name}`
+    return `${this.folderOf(variant)}/${this.spellings.get(name) ?? name}`
   }
 }
 

@@ -47,6 +47,11 @@ export interface DiskError extends Error {
  */
 export interface Disk {
   /**
+   * Whether the rules of Windows apply: some names are refused (`windowsName`), files have no holes, `syncDirectory` does
+   * nothing, and `rename` fails with EPERM onto an open file or a folder, and for a folder that contains an open file.
+   */
+  readonly isWindows?: boolean
+  /**
    * Opens a file for reading and writing. `create` makes a missing file and its folders. `size` extends a shorter file
    * with a hole, which takes no space on the device. Throws ENOENT when the file is missing and `create` is not set.
    */

@@ -95,4 +95,6 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Acceptable for testing. In production, configure a certificate with `--tls-cert` and `--tls-key`.',
   variable_unknown:
     'Correct the name in `variable`: use `ROCKETMQ_` followed by the setting name in UPPER_SNAKE_CASE. Use a different prefix for your own variables.',
+  windows_not_for_production:
+    'Acceptable for development and tests. Run production servers on Linux; see [Platforms](../guide/install.md#windows).',
 }

@@ -28,6 +28,7 @@ import { lookupLog } from './lookup-log.ts'
 import { notifySystemd } from './notify-systemd.ts'
 import type { ServerOptions } from './server-options.ts'
 import { Shutdown, type Stoppable } from './shutdown.ts'
+import { warnOnWindows } from './windows.ts'
 
 /** Ports that the process listens on. They differ from the configured ones where these are 0. */
 export interface Ports {
@@ -234,6 +235,7 @@ export class ServerProcess {
     const store = this.parts.find((part) => part.store !== null)?.store ?? null
     if (this.http.isOpen) this.eventLoop.start()
     this.http.warnIfTaken(this.log)
+    if (cluster === undefined) warnOnWindows(this.log)
     if (this.options.portsFile !== undefined) writePortsFile(this.options.portsFile, ports)
     const access = cluster === undefined ? accessNotice(this.access(), this.parts, this.log) : null
     const startLines = this.parts.flatMap((part) => part.startLine ?? [])

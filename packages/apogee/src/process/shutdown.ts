@@ -4,6 +4,7 @@ import { isatty } from 'node:tty'
 import type { Logger } from '@apogee/base'
 import { readThreads } from '@apogee/env/node'
 import { ExitCode } from '../cli/exit-codes.ts'
+import { watchStopFile } from './windows.ts'
 
 /** A part of the process that can be stopped. */
 export interface Stoppable {
@@ -87,10 +88,14 @@ export class Shutdown {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
       process.on(signal, () => this.begin(signal, this.isServing ? 0 : SIGNAL_CODES[signal]))
     }
+    // Ctrl-Break on Windows.
+    process.on('SIGBREAK', () => this.begin('SIGBREAK', 0))
+    watchStopFile(() => this.begin('stop file', 0))
     // Ask now: once the terminal is gone, isatty() returns false.
     const hadTerminal = isatty(0)
     process.on('SIGHUP', () => {
-      if (hadTerminal && terminalIsGone()) {
+      // Windows sends it only when the console window is closed.
+      if (process.platform === 'win32' || (hadTerminal && terminalIsGone())) {
         this.begin('SIGHUP', 0)
         return
       }

@@ -56,14 +56,14 @@ export const storeKeys = {
     default: 1_073_741_824,
     min: 65_536,
     unit: 'bytes',
-    help: 'Size of each commit log file. If unset, a new store takes the size of its replicas, or a smaller size on a small volume. Cannot be changed once the store contains messages.',
+    help: 'Size of each commit log file. If unset, a new store takes the size of its replicas, or a smaller size on a small volume and on Windows. Cannot be changed once the store contains messages.',
   },
   mappedFileSizeConsumeQueue: {
     type: 'int',
     default: 6_000_000,
     min: 20,
     unit: 'bytes',
-    help: 'Size of each consume queue file, rounded up to a multiple of 20. If unset, it is smaller on a small volume. Cannot be changed once the store contains messages.',
+    help: 'Size of each consume queue file, rounded up to a multiple of 20. If unset, it is smaller on a small volume and on Windows. Cannot be changed once the store contains messages.',
   },
   messageIndexEnable: {
     type: 'bool',
@@ -74,13 +74,13 @@ export const storeKeys = {
     type: 'int',
     default: 5_000_000,
     min: 1,
-    help: 'Number of hash slots per index file. If unset, it is smaller on a small volume.',
+    help: 'Number of hash slots per index file. If unset, it is smaller on a small volume and on Windows.',
   },
   maxIndexNum: {
     type: 'int',
     default: 20_000_000,
     min: 2,
-    help: 'Maximum number of keys per index file. If unset, it is smaller on a small volume.',
+    help: 'Maximum number of keys per index file. If unset, it is smaller on a small volume and on Windows.',
   },
   scrubBytesPerSecond: {
     type: 'long',

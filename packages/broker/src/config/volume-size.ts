@@ -13,6 +13,8 @@ const MIB = 2 ** 20
 const ACTIVE_SHARE = 1 / 4
 /** The defaults are divided by at most this, which gives commit log files of 8 MiB. */
 const DIVISOR_MAX = 128
+/** On Windows a file takes its whole size at once. This gives commit log files of 64 MiB. */
+const WINDOWS_DIVISOR = 16
 const QUEUE_UNIT_BYTES = 20
 
 export const SIZE_KEYS = [
@@ -56,15 +58,15 @@ export function smallVolume(values: BrokerConfigValues, disk: Disk): string | nu
 }
 
 /**
- * Returns smaller sizes for those of `keys` that need one, if the volume is too small for `values`. The defaults are
- * divided by a power of two, so that similar volumes get the same sizes.
+ * Returns smaller sizes for those of `keys` that need one, on Windows or if the volume is too small for `values`. The
+ * defaults are divided by a power of two, so that similar volumes get the same sizes.
  */
 export function fittingSizes(
   values: BrokerConfigValues,
   keys: readonly SizeKey[],
   disk: Disk,
 ): Partial<FileSizes> {
-  if (smallVolume(values, disk) === null) return {}
+  if (disk.isWindows !== true && smallVolume(values, disk) === null) return {}
   const sizes: Partial<FileSizes> = {}
   for (const key of keys) {
     const size = fittingSize(values, key, disk)
@@ -75,20 +77,21 @@ export function fittingSizes(
 
 function fittingSize(values: BrokerConfigValues, key: SizeKey, disk: Disk): number {
   if (key === 'mappedFileSizeCommitLog') {
-    const size = DEFAULT_SIZES[key] / divisorFor(spaceOf(disk, values.storePathCommitLog).total)
+    const size = DEFAULT_SIZES[key] / divisorFor(disk, values.storePathCommitLog)
     // A record must fit in one file, with its header and properties.
     const sizeMin = 2 ** Math.ceil(Math.log2(2 * values.maxMessageSize))
     return Math.max(size, sizeMin)
   }
-  const size = DEFAULT_SIZES[key] / divisorFor(spaceOf(disk, values.storePathRootDir).total)
+  const size = DEFAULT_SIZES[key] / divisorFor(disk, values.storePathRootDir)
   const unit = key === 'mappedFileSizeConsumeQueue' ? QUEUE_UNIT_BYTES : 1
   return Math.ceil(size / unit) * unit
 }
 
-function divisorFor(volumeBytes: number): number {
-  if (volumeBytes === 0) return 1
+function divisorFor(disk: Disk, folder: string): number {
+  const volumeBytes = spaceOf(disk, folder).total
+  let divisor = disk.isWindows === true ? WINDOWS_DIVISOR : 1
+  if (volumeBytes === 0) return divisor
   const { derived, log } = activeBytes(DEFAULT_SIZES, true)
-  let divisor = 1
   while (divisor < DIVISOR_MAX && (derived + log) / divisor > volumeBytes * ACTIVE_SHARE)
     divisor *= 2
   return divisor

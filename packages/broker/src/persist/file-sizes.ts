@@ -55,7 +55,7 @@ export async function chooseFileSizes(config: BrokerConfig, deps: Deps): Promise
   config.setFileSizes(sizes)
   deps.log.info(
     { event: 'file_sizes_chosen', ...sizes },
-    'The volume is too small for the default file sizes, so the store uses smaller files',
+    'The default file sizes do not suit the volume, so the store uses smaller files',
   )
 }
 

@@ -129,3 +129,17 @@ test('groups whose names differ only in case keep separate offsets on a disk tha
   deepEqual(again.seen, ['b', 'c'])
   equal([...disk.contents().keys()].filter((path) => path.endsWith('offsets.json')).length, 2)
 })
+
+test('a group whose name Windows refuses keeps its offsets there', async () => {
+  const world = await worldOf(SEED + 5)
+  const own = world.clientEnv(1)
+  const disk = new SimDisk({ clock: own.clock, prng: new Prng(SEED), isWindows: true })
+  for (const body of ['before', 'while stopped']) {
+    const member = await Member.start(world, { ...own, disk }, 'a|b')
+    if (body === 'before') await world.send('T', [body])
+    await world.until(() => member.seen.includes(body))
+    deepEqual(member.seen, [body])
+    await world.settle(member.close())
+    await world.send('T', ['while stopped'])
+  }
+})

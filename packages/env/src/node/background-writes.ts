@@ -1,8 +1,9 @@
-import { type FileHandle, open, rename, unlink } from 'node:fs/promises'
+import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { DiskFailure, errorField } from '../failures.ts'
 import type { DiskChange, DiskReplacement, Done } from '../ports.ts'
 import { isErrno, openOrCreate } from './open-file.ts'
 import { removeFolder } from './remove-folder.ts'
+import { renameFile } from './rename.ts'
 import { systemFailure } from './system-failure.ts'
 
 let last: Promise<unknown> = Promise.resolve()
@@ -53,7 +54,7 @@ export async function writeWhole(
 
 async function perform(change: DiskChange): Promise<void> {
   const { path } = change
-  if (change.kind === 'rename') await rename(path, change.to)
+  if (change.kind === 'rename') await renameFile(path, change.to)
   else if (change.kind === 'replace') await replace(change)
   else if (change.kind === 'remove') {
     await unlink(path).catch(async (error: unknown) => {

@@ -1,5 +1,5 @@
 import { existsSync, lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, toNamespacedPath } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
 import { DiskFailure, errorField } from '../failures.ts'
 import type { DiskLock } from '../ports.ts'
@@ -8,6 +8,7 @@ import { systemFailure } from './system-failure.ts'
 
 /** SQLITE_BUSY: another connection holds the lock. */
 const SQLITE_BUSY = 5
+const WINDOWS_PATH_MAX = 260
 
 /**
  * Locks held by this thread, by the real path of their file. The map also keeps each database object alive: collecting it
@@ -55,7 +56,7 @@ export function isLockHeld(path: string): boolean {
   if (sqlite === undefined) throw new DiskFailure('ENOSYS', 'lock', owner)
   let database: DatabaseSync | null = null
   try {
-    database = new sqlite.DatabaseSync(owner, { readOnly: true, timeout: 0 })
+    database = new sqlite.DatabaseSync(sqlitePath(owner), { readOnly: true, timeout: 0 })
     database.exec('PRAGMA schema_version')
     return false
   } catch (error) {
@@ -72,7 +73,7 @@ function takeDatabase(owner: string): DatabaseSync | null {
   if (sqlite === undefined) throw new DiskFailure('ENOSYS', 'lock', owner)
   let database: DatabaseSync | null = null
   try {
-    database = new sqlite.DatabaseSync(owner, { timeout: 0 })
+    database = new sqlite.DatabaseSync(sqlitePath(owner), { timeout: 0 })
     database.exec('PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE')
     inheritAccess(owner)
     return database
@@ -85,6 +86,11 @@ function takeDatabase(owner: string): DatabaseSync | null {
     }
     throw systemFailure(error, 'lock', owner)
   }
+}
+
+/** On Windows, SQLite needs a prefix for a long path, including that of its journal. Node's own calls add it themselves. */
+function sqlitePath(path: string): string {
+  return `${path}-journal`.length < WINDOWS_PATH_MAX ? path : toNamespacedPath(path)
 }
 
 function refuseLink(owner: string): void {

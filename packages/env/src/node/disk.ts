@@ -6,13 +6,11 @@ import {
   openSync,
   readdirSync,
   readFileSync,
-  renameSync,
   statfsSync,
   statSync,
   unlinkSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
-import { ApogeeError } from '@apogee/base'
 import { listedNames } from '../foreign-names.ts'
 import type {
   Disk,
@@ -28,6 +26,7 @@ import { NodeDiskFile } from './disk-file.ts'
 import { takeLock } from './disk-lock.ts'
 import { isErrno, makeFolders, openFile } from './open-file.ts'
 import { removeFolderNow } from './remove-folder.ts'
+import { renameNow } from './rename.ts'
 import { systemFailure } from './system-failure.ts'
 import { ManyWriter, type WriteManyOptions } from './write-many.ts'
 import { syncFolderNow } from './write-pieces.ts'
@@ -40,6 +39,7 @@ const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
  * write to. A symbolic link is not opened as a file.
  */
 export class NodeDisk implements Disk {
+  readonly isWindows: boolean = process.platform === 'win32'
   private readonly many: ManyWriter
 
   constructor(options: WriteManyOptions = {}) {
@@ -95,7 +95,7 @@ export class NodeDisk implements Disk {
   }
 
   rename(from: string, to: string): void {
-    attempt('rename', from, () => renameSync(from, to))
+    attempt('rename', from, () => renameNow(from, to))
   }
 
   remove(path: string): void {
@@ -143,13 +143,6 @@ export class NodeDisk implements Disk {
   }
 
   lock(path: string): DiskLock | null {
-    // A store on Windows could lose messages: a power cut may undo changes of names, because folders cannot be synced,
-    // and open files can be neither removed nor renamed.
-    if (process.platform === 'win32') {
-      const text =
-        "the broker's store is not supported on Windows: run it in WSL 2 or in a container"
-      throw new ApogeeError('STORE_PLATFORM_UNSUPPORTED', text)
-    }
     // Write the same four bytes as Apache's broker, durably: a later write is the sign that such a broker has run.
     const file = this.open(path, { create: true })
     try {

@@ -96,13 +96,13 @@ test('a store that Apache holds by an fcntl lock on the lock file is refused', a
   })
 })
 
-test('on Windows a store is refused in one sentence, and folders need no sync', async (t) => {
+test('on Windows folders are not synced', async (t) => {
   await inFolder((folder) => {
     const { platform } = process
     t.after(() => Object.defineProperty(process, 'platform', { value: platform }))
     Object.defineProperty(process, 'platform', { value: 'win32' })
     const disk = new NodeDisk()
-    throws(() => disk.lock(join(folder, 'lock')), { code: 'STORE_PLATFORM_UNSUPPORTED' })
+    equal(disk.isWindows, true)
     // Nothing is opened: Windows would answer EPERM.
     disk.syncDirectory(join(folder, 'missing'))
   })

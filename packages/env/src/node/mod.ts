@@ -12,6 +12,8 @@ export { homeFolder } from './home-folder.ts'
 export { NodeNet, type NodeNetOptions } from './net.ts'
 export { NodeRandom } from './random.ts'
 export { readThreads } from './read-threads.ts'
+export { renameNow } from './rename.ts'
+export { guardStandardStreams } from './standard-streams.ts'
 export { handshakeFailure, secureContextOf } from './tls-context.ts'
 export type { WriteManyOptions } from './write-many.ts'
 

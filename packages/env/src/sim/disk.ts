@@ -14,6 +14,7 @@ import { applyInFlight, writePieces } from './in-flight.ts'
 import { Inode } from './inode.ts'
 import { Folder, folderOf, normalPath } from './name-tree.ts'
 import { Volume, type VolumeLimits } from './volume.ts'
+import { checkWindowsPath, checkWindowsRename } from './windows-rules.ts'
 
 export interface SimDiskOptions {
   clock: Clock
@@ -23,6 +24,8 @@ export interface SimDiskOptions {
   latency?: Partial<DiskLatency>
   /** Whether names that differ only in case are the same file, which keeps its first spelling, as on a Mac. */
   ignoresCase?: boolean
+  /** Applies the rules of `Disk.isWindows`, and ignores case. Files still have holes. */
+  isWindows?: boolean
 }
 
 const LATENCY: DiskLatency = {
@@ -46,6 +49,7 @@ const LATENCY: DiskLatency = {
  * the old content.
  */
 export class SimDisk implements Disk {
+  readonly isWindows: boolean
   private readonly options: SimDiskOptions
   private readonly engine: DiskEngine
   private readonly locks = new Set<string>()
@@ -54,6 +58,7 @@ export class SimDisk implements Disk {
 
   constructor(options: SimDiskOptions, state?: DiskState) {
     this.options = options
+    this.isWindows = options.isWindows ?? false
     const content = state ?? new DiskState(new Device(options.capacity ?? 2 ** 40))
     const latency = { ...LATENCY, ...options.latency }
     this.engine = new DiskEngine(options.clock, options.prng, content, latency)
@@ -72,6 +77,7 @@ export class SimDisk implements Disk {
     if (node instanceof Folder) throw new DiskFailure('EISDIR', 'open', name)
     if (node === undefined) {
       if (options.create !== true) throw this.missing('open', name)
+      if (this.isWindows) checkWindowsPath('open', name)
       this.engine.modifiesNow('open', name)
       this.makeFolders('open', folderOf(name), name)
       node = this.create(name)
@@ -110,6 +116,7 @@ export class SimDisk implements Disk {
   makeFolder(folder: string): void {
     const name = this.nameOf(folder)
     const call = this.engine.callNow('makeFolder', name)
+    if (this.isWindows) checkWindowsPath('makeFolder', name)
     this.makeFolders('makeFolder', name, name)
     this.engine.finish(call)
   }
@@ -124,6 +131,7 @@ export class SimDisk implements Disk {
     if (target.startsWith(`${source}/`)) throw new DiskFailure('EINVAL', 'rename', target)
     if (source.startsWith(`${target}/`)) throw new DiskFailure('ENOTEMPTY', 'rename', target)
     this.checkReplace(moved, target)
+    if (this.isWindows) checkWindowsRename(this.engine.state, source, target)
     if (source !== target) this.engine.state.rename(source, target)
     this.engine.finish(call)
   }
@@ -141,6 +149,7 @@ export class SimDisk implements Disk {
   }
 
   syncDirectory(folder: string): void {
+    if (this.isWindows) return
     const name = this.nameOf(folder)
     const call = this.engine.callNow('syncDirectory', name)
     const node = this.engine.state.find(name)
@@ -323,7 +332,7 @@ export class SimDisk implements Disk {
   /** Returns the canonical form of a path, in the spelling of the names that exist. */
   private nameOf(path: string): string {
     const normal = normalPath(path)
-    if (this.options.ignoresCase !== true) return normal
+    if (this.options.ignoresCase !== true && !this.isWindows) return normal
     let spelled = ''
     for (const name of normal.slice(1).split('/')) {
       const folder = this.engine.state.find(spelled || '/')

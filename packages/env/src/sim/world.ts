@@ -62,7 +62,7 @@ export class SimHost {
   onTask: (() => void) | null = null
   private readonly world: SimWorld
   private readonly prng: Prng
-  private readonly diskOptions: Omit<SimDiskOptions, 'clock' | 'prng'>
+  private diskOptions: Omit<SimDiskOptions, 'clock' | 'prng'>
   private current: SimDisk
   private clock: HostClock | null = null
   private wallSkewMs = 0
@@ -113,8 +113,9 @@ export class SimHost {
   }
 
   /** Cuts the power of the machine. Its disk is lost, and the next process finds an empty one. */
-  replaceDisk(): void {
+  replaceDisk(options: Omit<SimDiskOptions, 'clock' | 'prng'> = this.diskOptions): void {
     this.cutPower()
+    this.diskOptions = options
     this.current = this.newDisk()
   }
 

@@ -2,6 +2,9 @@ import { ApogeeError, type Decoded, isMalformed, Malformed } from '@apogee/base'
 import { type ConfigKey, type ConfigValue, parseValue, shownValue } from '@apogee/remoting'
 import { type NamesrvConfig, namesrvConfigDefaults, namesrvConfigTable } from './namesrv-keys.ts'
 
+/** On Windows, it begins with a drive or a server. */
+const ABSOLUTE_PATH = /^(?:\/|[a-z]:[\\/]|\\\\)/i
+
 /**
  * The configuration of a running NameServer. `values` is always the same object, and it is read at each use, so that a
  * change takes effect at once.
@@ -27,7 +30,7 @@ export class NamesrvSettings {
     }
     const { kvConfigPath, configStorePath } = this.values
     for (const path of [kvConfigPath, configStorePath]) {
-      if (path === '' || path.startsWith('/')) continue
+      if (path === '' || ABSOLUTE_PATH.test(path)) continue
       throw new ApogeeError('CONFIG_BAD_VALUE', `namesrv: not an absolute path: ${path}`)
     }
   }

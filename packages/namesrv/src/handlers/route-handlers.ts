@@ -68,7 +68,7 @@ function getClusterInfo(
     info.absentBrokers = routes.table.roster.absent(header.topic)
     info.knownBrokers = routes.table.roster.known
     // This request needs no permission, so it reveals no directory.
-    const names = services.rejectedTables().map((path) => path.slice(path.lastIndexOf('/') + 1))
+    const names = services.rejectedTables().map((path) => path.replace(/^.*[\\/]/, ''))
     if (names.length > 0) info.rejectedTables = names
   }
   return success(encodeBody(ClusterInfo, info))

@@ -15,7 +15,8 @@ import {
 
 const QUEUES = `${ROOT}/consumequeue`
 const LONG = `%RETRY%${'g'.repeat(120)}+`
-const TOPICS = ['orders', 'Orders', 'ORDERS', '%LMQ%a', '%LMQ%A', `${LONG}t`, `${LONG}T`]
+const BY_CASE = ['orders', 'Orders', 'ORDERS', '%LMQ%a', '%LMQ%A', `${LONG}t`, `${LONG}T`]
+const TOPICS = [...BY_CASE, 'CON', 'con', 'a|b', '%RETRY%a|b']
 const FOREIGN = ['.DS_Store', '._00000000000000000000', 'Thumbs.db', 'desktop.ini', '.nfs0001']
 const FOREIGN_FOLDERS = ['lost+found', '@eaDir', '.snapshot']
 
@@ -78,16 +79,17 @@ async function filled(world: World): Promise<Model> {
   return model
 }
 
-test('topics that differ only in case stay apart through deletions, crashes and foreign files', async () => {
-  for (let seed = 1; seed <= 8; seed++) {
-    const model = new Model(makeWorld(seed, { ignoresCase: true }))
+test('topics that differ only in case, or that Windows refuses, stay apart through deletions, crashes and foreign files', async () => {
+  for (let seed = 1; seed <= 12; seed++) {
+    const isWindows = seed > 8
+    const model = new Model(makeWorld(seed, { ignoresCase: true, isWindows }))
     const { prng } = model.it.world
     for (let step = 0; step < 60; step++) {
       const { world } = model.it
       const topic = TOPICS[prng.below(TOPICS.length)]!
       const choice = prng.below(16)
       if (choice === 0) model.open(killed(world))
-      else if (choice === 1)
+      else if (choice === 1 && !isWindows)
         model.open(nextWorld(world, (clock) => world.disk.crash(powerCut(prng.fork()), clock)))
       else if (choice === 2) litter(world.disk, ROOT)
       else if (choice < 5) model.delete(topic)
@@ -120,18 +122,22 @@ test('on a file system that respects case, every topic has its usual folder', as
   deepEqual(world.disk.list(QUEUES), TOPICS.toSorted())
 })
 
-for (const ignoresCase of [true, false]) {
-  test(`a store can be copied to a file system that ${ignoresCase ? 'ignores' : 'respects'} case`, async () => {
-    const source = makeWorld(1, { ignoresCase: !ignoresCase })
+for (const [title, from, to] of [
+  ['to a file system that ignores case', {}, { ignoresCase: true }],
+  ['to a file system that respects case', { ignoresCase: true }, {}],
+  ['from Windows', { isWindows: true }, {}],
+] as const) {
+  test(`a store can be copied ${title}`, async () => {
+    const source = makeWorld(1, from)
     const model = await filled(source)
-    const target = makeWorld(2, { ignoresCase })
+    const target = makeWorld(2, to)
     for (const [path, bytes] of source.disk.contents()) {
       const file = target.disk.open(path, { create: true })
       file.writeNow(bytes, 0)
       file.close()
     }
     // The copy has merged the folders.
-    if (ignoresCase) removeTree(target.disk, QUEUES)
+    if ('ignoresCase' in to) removeTree(target.disk, QUEUES)
     model.open(target)
     model.assertIntact()
     await model.closeAndCheck()

@@ -9,6 +9,7 @@ import { runnable } from '../../cli/runnable.ts'
 import { announce } from '../../process/banner.ts'
 import { lastLines } from '../../process/log-files.ts'
 import { ProcessLog } from '../../process/logging.ts'
+import { warnOnWindows } from '../../process/windows.ts'
 import type { Secured } from '../../secure/secure-files.ts'
 import { startContext } from '../../secure/start-context.ts'
 import { changedOptions } from './change-options.ts'
@@ -85,6 +86,7 @@ export async function startCluster(
     const log = output.of()
     const hasNewTls = tlsArguments(changes).length > 0
     await announceCluster(io, { dir, processes, secured, hasNewTls }, log)
+    warnOnWindows(log)
     warnOfIncompleteMaster(dir, log)
     if (flags.masters === EACH_CORE) compareWithCores(nodes, log)
     for (const node of behind) {

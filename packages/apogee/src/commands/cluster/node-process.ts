@@ -1,16 +1,19 @@
 // The process of one node: its pid file, its log and its signals.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { renameNow } from '@apogee/env/node'
 import { launcherPath } from '../../own-package.ts'
 import { endOfLog, endsWithNewline, type LogMark, lastLines } from '../../process/log-files.ts'
 import { rotateIdle } from '../../process/log-rotation.ts'
+import { STOP_FILE_VARIABLE } from '../../process/windows.ts'
 import { ClusterError } from './cluster-error.ts'
 import { readOptions, rotationOf, tlsArguments } from './cluster-options.ts'
 import { environmentOf } from './node-environment.ts'
 import { type NodeFolder, nodeLabel } from './node-folders.ts'
 import { recordedProcess, runningProcess } from './process-identity.ts'
+import { createMarker, isMarkerHeld } from './windows-process.ts'
 
 /**
  * State of a node. `killed` means that its process ended without being stopped: by a signal, or because of a failure
@@ -24,6 +27,7 @@ interface PidFile {
   readonly identity: string
 }
 
+const IS_WINDOWS = process.platform === 'win32'
 const POLL_MS = 20
 /** How long a stop may take. A node finishes what is in flight for up to 30 s, and may need more time for its writes. */
 const STOP_LIMIT_MS = 40_000
@@ -34,6 +38,7 @@ export class NodeProcess {
   readonly node: NodeFolder
   private readonly pidPath: string
   private readonly portsPath: string
+  private readonly stopPath: string
   /** End of the log when this object started the process: its own lines begin there. */
   private logFrom: LogMark | undefined
 
@@ -41,6 +46,7 @@ export class NodeProcess {
     this.node = node
     this.pidPath = join(node.folder, 'pid')
     this.portsPath = join(node.folder, 'ports.json')
+    this.stopPath = join(node.folder, 'stop')
   }
 
   get name(): string {
@@ -54,13 +60,13 @@ export class NodeProcess {
 
   get state(): NodeState {
     const file = this.pidFile()
-    return file === null ? 'stopped' : stateOf(file)
+    return file === null ? 'stopped' : stateOf(file, this.node.folder)
   }
 
   /** Process id of the node; null when it does not run. */
   get pid(): number | null {
     const file = this.pidFile()
-    return file === null || stateOf(file) === 'killed' ? null : file.pid
+    return file === null || stateOf(file, this.node.folder) === 'killed' ? null : file.pid
   }
 
   /**
@@ -111,7 +117,10 @@ export class NodeProcess {
       ...tlsArguments(readOptions(dirname(folder))),
     ]
     rotateIdle(rotationOf(this.node))
+    if (IS_WINDOWS) rmSync(this.stopPath, { force: true })
     const output = openSync(log, 'a')
+    const marker = IS_WINDOWS ? createMarker(folder) : null
+    const input = marker?.fd ?? 'ignore'
     try {
       // A process that was killed may have left half a line.
       if (!endsWithNewline(log)) writeFileSync(output, '\n')
@@ -120,15 +129,20 @@ export class NodeProcess {
         cwd: folder,
         // With a session of its own the node does not get Ctrl-C. The command gets it, and ends its nodes in order.
         detached: true,
-        env: environmentOf(this.node),
-        stdio: attached ? ['ignore', output, output, 'ipc'] : ['ignore', output, output],
+        windowsHide: true,
+        env: {
+          ...environmentOf(this.node),
+          ...(IS_WINDOWS && { [STOP_FILE_VARIABLE]: this.stopPath }),
+        },
+        stdio: attached ? [input, output, output, 'ipc'] : [input, output, output],
       })
       child.unref()
       child.channel?.unref()
-      this.keepPid(child)
+      this.keepPid(child, marker?.identity)
       return child
     } finally {
       closeSync(output)
+      if (marker !== null) closeSync(marker.fd)
     }
   }
 
@@ -140,7 +154,8 @@ export class NodeProcess {
     const { pid, state } = this
     if (pid !== null) {
       if (state === 'paused') signal(pid, 'SIGCONT')
-      signal(pid, 'SIGTERM')
+      if (IS_WINDOWS) writeFileSync(this.stopPath, '')
+      else signal(pid, 'SIGTERM')
       if (!(await this.gone(pid, STOP_LIMIT_MS))) {
         signal(pid, 'SIGKILL')
         await this.gone(pid, KILL_LIMIT_MS)
@@ -159,6 +174,12 @@ export class NodeProcess {
 
   /** Pauses the node with SIGSTOP, or continues it with SIGCONT. Throws CLUSTER_NODE_STATE when it does not run. */
   pause(isPaused: boolean): void {
+    if (IS_WINDOWS) {
+      throw new ClusterError(
+        'CLUSTER_NODE_STATE',
+        `${this.label} cannot be paused or resumed on Windows`,
+      )
+    }
     signal(this.needPid(), isPaused ? 'SIGSTOP' : 'SIGCONT')
   }
 
@@ -179,13 +200,13 @@ export class NodeProcess {
     throw new ClusterError('CLUSTER_NODE_STATE', `${this.label} is not running`)
   }
 
-  private keepPid({ pid }: ChildProcess): void {
-    const identity = pid === undefined ? undefined : runningProcess(pid)?.identity
+  private keepPid({ pid }: ChildProcess, marker: string | undefined): void {
+    const identity = pid === undefined ? undefined : (marker ?? runningProcess(pid)?.identity)
     // A process that has ended already has no identity. The caller that waits for the node to serve notices its end.
     const file = { pid: pid ?? 0, identity: identity ?? '' }
     const temporary = `${this.pidPath}.${process.pid}.tmp`
     writeFileSync(temporary, `${JSON.stringify(file)}\n`)
-    renameSync(temporary, this.pidPath)
+    renameNow(temporary, this.pidPath)
   }
 
   private pidFile(): PidFile | null {
@@ -212,7 +233,8 @@ const LAST_LINES = 200
 /** An error in the log or on stderr. Versions before 0.2.0 wrote the level as a number. */
 const ERROR_LINE = /^\{"level":(?:"error"|50|60),|^apogee: /
 
-function stateOf({ pid, identity }: PidFile): NodeState {
+function stateOf({ pid, identity }: PidFile, folder: string): NodeState {
+  if (IS_WINDOWS) return isMarkerHeld(folder, identity) ? 'running' : 'killed'
   const found = recordedProcess(pid, identity)
   if (found === null) return 'killed'
   return found.isPaused ? 'paused' : 'running'

@@ -26,6 +26,7 @@ interface Held {
  * of a real process do, but their callbacks never run. Its open files are closed, and its locks are released.
  */
 export class ProcessDisk implements Disk {
+  readonly isWindows: boolean
   private readonly disk: Disk
   private readonly held: Held
   private readonly locks = new Set<{ release(): void }>()
@@ -34,6 +35,7 @@ export class ProcessDisk implements Disk {
 
   constructor(disk: Disk, gate: ProcessGate, activity: Activity) {
     this.disk = disk
+    this.isWindows = disk.isWindows === true
     this.held = {
       gate,
       files: new Set(),

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { isMalformed } from '@apogee/base'
-import { type Disk, type DiskError, NamePlaces } from '@apogee/env'
+import { type Disk, type DiskError, NamePlaces, windowsName } from '@apogee/env'
 import { ErrorCode, RocketMQError } from '../../api/errors.ts'
 import type { MessageQueue } from '../../api/message.ts'
 import type { ClientLogger } from '../../api/options.ts'
@@ -191,7 +191,7 @@ export class FileOffsetStore implements OffsetStore {
   private writeFile(isDurable: boolean): void {
     const bytes = encodeLocalOffsets(this.entries)
     const { folder, writer } = this.place
-    const next = `${this.path}.${writer}.tmp`
+    const next = `${this.path}.${this.disk.isWindows === true ? windowsName(writer) : writer}.tmp`
     this.disk.makeFolder(folder)
     this.disk.remove(next)
     const file = this.disk.open(next, { create: true })
