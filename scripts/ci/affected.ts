@@ -10,7 +10,15 @@ import { UsageError } from './options.ts'
 const ALWAYS = ['test', 'slow']
 const LONG = ['real-time', 'simulator']
 /** These install or deploy the packages, which include the manual. */
-const PACKAGED = ['package', 'recipes', 'frameworks', 'junit', 'containers', 'kubernetes']
+const PACKAGED = [
+  'package',
+  'recipes',
+  'frameworks',
+  'junit',
+  'containers',
+  'kubernetes',
+  'archives',
+]
 
 /** The first rule that matches a path names the suites that it affects, apart from those that import it. */
 const RULES: readonly { readonly paths: readonly string[]; readonly suites: readonly string[] }[] =

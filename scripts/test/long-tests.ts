@@ -15,6 +15,8 @@ export const LONG_FILES: readonly string[] = [
   // They start no server, so every run has the same result.
   'e2e/{kubernetes,site}/*.test.ts',
   'e2e/monitoring/rules.test.ts',
+  // Emulators, and a second `npm test`.
+  'e2e/archives/*.test.ts',
   // Sweeps and soak tests.
   'e2e/cli/backup-{bucket-damage,manual,remote}.test.ts',
   'e2e/client/{mixed-groups,pop-restarts}.test.ts',

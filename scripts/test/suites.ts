@@ -106,6 +106,21 @@ export const SUITES: readonly Suite[] = [
       NFT,
     ],
   }),
+  e2e('archives', {
+    concurrency: 1,
+    needsRoot: true,
+    tools: [
+      'wine',
+      'wineserver=wine64',
+      'qemu-aarch64=qemu-user',
+      '/usr/aarch64-linux-gnu/lib/libstdc++.so.6=libstdc++6-arm64-cross',
+      'debootstrap',
+      'unzip',
+      'sha256sum=coreutils',
+      'mount',
+      IP,
+    ],
+  }),
   e2e('exchange', { concurrency: 3 }),
   e2e('hostile', { concurrency: 1 }),
   e2e('monitoring', {

@@ -4,7 +4,7 @@
 // JavaScript, so that it can turn on the compile cache before the first TypeScript file is loaded: a warm start then
 // never loads the compiler.
 import { spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 import module from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -65,7 +65,10 @@ function quietSqlite() {
 async function runsSources() {
   const major = Number.parseInt(process.versions.node, 10)
   if (!process.features.typescript || major < 24) return false
-  return major >= PINNED_MAJOR || (await import('./pinned-node.js')).pinnedNode() === null
+  if (major >= PINNED_MAJOR) return true
+  // Without libatomic, `npm ci` puts Node 24 in the place of the pinned one.
+  const pinned = (await import('./pinned-node.js')).pinnedNode()
+  return pinned === null || realpathSync(pinned) === process.execPath
 }
 
 /** Whether Node is 22.15 or newer: older versions have no zstd in node:zlib. */

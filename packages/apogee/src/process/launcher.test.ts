@@ -31,6 +31,7 @@ test('a Node that strips types, but is older than the pinned one, does not run t
   const launcher = join(import.meta.dirname, '../../bin/apogee.js')
   const runsItself = (version: string): boolean => {
     const preload = `Object.defineProperty(process.versions, 'node', { value: '${version}' })
+      process.execPath = '/usr/bin/node'
       process.getBuiltinModule('node:child_process').ChildProcess.prototype.spawn = () => process.exit(0)`
     const args = [
       '--import',
