@@ -59,14 +59,27 @@ test('linux-x64 passes the smoke test', async () => {
 
 test('linux-arm64 passes the smoke test under qemu-user', async () => {
   const top = await unpack('linux-arm64')
-  // The kernel cannot start the binary, so a script takes its place, also for the processes that Apogee starts.
+  // The kernel cannot start the binary, so a script takes its place. Cluster nodes start through qemu directly, because
+  // their command line must not change after the start.
   const node = join(top, 'node/bin/node')
   renameSync(node, `${node}.arm64`)
-  writeFileSync(`${node}.cjs`, `process.execPath = ${JSON.stringify(node)}`)
-  const qemu = '/usr/bin/qemu-aarch64 -L /usr/aarch64-linux-gnu'
-  writeFileSync(node, `#!/bin/sh\nexec ${qemu} "$0.arm64" --require "$0.cjs" "$@"\n`, {
-    mode: 0o755,
-  })
+  const qemu = [
+    '/usr/bin/qemu-aarch64',
+    '-L',
+    '/usr/aarch64-linux-gnu',
+    `${node}.arm64`,
+    '--require',
+    `${node}.cjs`,
+  ]
+  writeFileSync(node, `#!/bin/sh\nexec '${qemu.join("' '")}' "$@"\n`, { mode: 0o755 })
+  const preload = `const qemu = ${JSON.stringify(qemu)}
+    const { prototype } = require('node:child_process').ChildProcess
+    const { spawn } = prototype
+    prototype.spawn = function (options) {
+      const emulated = { file: qemu[0], args: [...qemu, ...options.args.slice(1)] }
+      return spawn.call(this, options.file === process.execPath ? { ...options, ...emulated } : options)
+    }`
+  writeFileSync(`${node}.cjs`, preload)
   match(await mustRun({ command: node, args: [SMOKE, top], timeoutMs }), PASSED)
 })
 
@@ -81,7 +94,12 @@ test('win-x64 passes the smoke test under Wine', async (t) => {
   }
   t.after(() => runCommand({ command: 'wineserver', args: ['--kill'], env, timeoutMs }))
   await mustRun({ command: 'wine', args: ['winecfg', '-v', 'win10'], env, timeoutMs })
-  const args = [join(top, 'node/node.exe'), `Z:${SMOKE}`, `Z:${top}`]
-  // Node.js cannot open the pipes of this process, and Apogee's replacement for them is part of the test.
-  match(await mustRun({ command: 'wine', args, env, timeoutMs }), PASSED)
+  const node = join(top, 'node/node.exe')
+  // Under Wine, node:assert cannot load when the output is a pipe of this process.
+  const script = 'wine "$@" >"$0" 2>&1; status=$?; cat "$0"; exit $status'
+  const args = ['-c', script, join(folder, 'wine.log'), node, `Z:${SMOKE}`, `Z:${top}`]
+  match(await mustRun({ command: 'sh', args, env, timeoutMs }), PASSED)
+  // Apogee itself must work with such a pipe.
+  const version = [node, `Z:${top}/lib/apogee/bin/apogee.js`, '--version']
+  match(await mustRun({ command: 'wine', args: version, env, timeoutMs }), /^\d+\.\d+\.\d+/)
 })
