@@ -107,6 +107,13 @@ test('a second group starts beside the first, and an edited file is not replaced
   equal(await property(first, 'MainPID'), pid)
 })
 
+test('an installation does not start a masked broker', async () => {
+  const machine = machines[2]!
+  await machine.run('systemctl mask --now apogee-broker@broker-b')
+  match(await machine.run(installOn(2)), /^skipped apogee-broker@broker-b/)
+  notEqual((await machine.tryRun('systemctl is-active apogee-broker@broker-b')).code, 0)
+})
+
 test('a broker has no privileges, returns after a kill, and stops cleanly', async () => {
   const machine = machines[1]!
   const pid = await property(machine, 'MainPID')

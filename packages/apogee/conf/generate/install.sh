@@ -20,6 +20,7 @@ fail() {
 has() { command -v "$1" >/dev/null; }
 as_apogee() { setpriv --reuid apogee --regid apogee --clear-groups "$@"; }
 same() { [ -f "$1" ] && [ -f "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
+is_masked() { [ "$(systemctl is-enabled "$1" 2>/dev/null)" = masked ]; }
 paths() { echo "$files" | cut -d ' ' -f 1; }
 
 is_this_machine() {
@@ -111,7 +112,23 @@ END
   systemctl daemon-reload
 }
 
+# Masking a retired broker also covers its other units on this machine.
+omit_masked_units() {
+  wanted=
+  for unit in $units; do
+    name=${unit#*@}
+    if is_masked "$unit" || is_masked "apogee-broker@${name%.timer}"; then
+      echo "skipped $unit, which is masked"
+    else
+      wanted="${wanted:+$wanted }$unit"
+    fi
+  done
+  units=$wanted
+}
+
 start_units() {
+  omit_masked_units
+  [ -n "$units" ] || return 0
   reloaded=
   for unit in $units; do
     case $changed in *" $unit "*) if systemctl --quiet is-active "$unit"; then reloaded="$reloaded $unit"; fi ;; esac

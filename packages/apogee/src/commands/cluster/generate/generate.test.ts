@@ -166,6 +166,22 @@ test('another host and group keep the names, ports and secrets, and the changes 
   equal(output.text('mq4/etc/apogee/secrets/cluster.secret'), before.get('secrets/cluster.secret'))
 })
 
+test('the value of a setting reaches the broker unchanged', async (t) => {
+  const output = new Output(t)
+  const zone = String.raw`a #b \n 'c' $(d)`
+  await output.generate(RAFT, '--set', `zone=${zone}`)
+  const { config, problems } = brokerSettings({
+    path: join(output.dir, CONF),
+    flags: [],
+    environment: {},
+  })
+  equal(config.values.zone, zone)
+  deepEqual(
+    problems.filter(({ severity }) => severity === 'error'),
+    [],
+  )
+})
+
 test('a later run cannot remove or move servers', async (t) => {
   const output = new Output(t)
   await output.generate(`${RAFT} --masters 2 --virtual-addresses 10.0.0.8,10.0.0.9`)

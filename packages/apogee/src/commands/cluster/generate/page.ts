@@ -143,7 +143,10 @@ function survival(layout: Layout): string[] {
   const flush = layout.options.set.find(({ key }) => key === 'flushDiskType')?.value
   const isSynced = flush === undefined ? layout.shape.slaves === 0 : /^SYNC/i.test(flush.trim())
   const masterHosts = new Set(layout.sets.map(([master]) => master!.host))
-  const sends = masterHosts.size > 1 ? 'sends go to the other masters' : 'sends fail'
+  const sends =
+    masterHosts.size > 1
+      ? 'sends go to the other masters (some fail until clients refresh their routes)'
+      : 'sends fail'
   const down = `While a master's machine is down, ${sends}, and`
   const power = isSynced
     ? 'A crash or power failure loses no acknowledged message.'

@@ -54,7 +54,7 @@ export function placeServers(options: Options, previous: Placement | null): Plac
   if (sets < primary.sets.length) {
     throw invalid(
       `--masters cannot shrink from ${primary.sets.length} to ${sets}`,
-      'remove a master with `apogee broker retire`, and disable its units',
+      'remove a master with `apogee broker retire`, then run `systemctl mask --now` on its units',
     )
   }
   if (virtualAddresses.length > 0 && virtualAddresses.length !== sets) {

@@ -116,7 +116,8 @@ function broker(layout: Layout, machine: Machine, own: Broker): Server {
   return {
     unit: `apogee-broker@${brokerName}`,
     confName: `${brokerName}.conf`,
-    conf: confText(usual, [...flush, ...options.set]),
+    // A # inside a line is part of a value, and must not look like a comment.
+    conf: confText(usual, [...flush, ...options.set]).replaceAll(/(?<!^)#/gm, '\\#'),
     flags: [`--http-port ${httpPort}`],
   }
 }
