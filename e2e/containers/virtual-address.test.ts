@@ -39,7 +39,7 @@ const FAULTS: readonly Fault[] = [
     rounds: 3,
     begin: (index) => machines.lose(index),
     end: (index) => machines.bringBack(index),
-    // A consumer notices the loss at its next offset commit, within 5 s, and repeats its pull 3 s later.
+    // A consumer notices the loss at its next offset commit, within 5 s, and then repeats its pull.
     java5: { sendGapMs: 1500, consumeGapMs: 10_000, failedSends: 0 },
   },
   { name: 'hangs', begin: signal('STOP'), end: signal('CONT') },
@@ -67,24 +67,31 @@ after(() => machines.remove())
 for (const { begin, end, java5, name, rounds = 1 } of FAULTS) {
   test(`clients resume when the leader with the virtual address ${name}`, async (t) => {
     const users = await machines.startUsers(t)
-    const results: [string, Outage][] = []
+    const results: [user: string, limits: Outage, outage: Outage][] = []
+    const measure = async (event: () => Promise<unknown>, java5Limits = RESUMES): Promise<void> => {
+      const sinceMs = Date.now()
+      await event()
+      await Promise.all(users.map((user) => user.catchUp()))
+      for (const user of users) {
+        const limits = user.name.startsWith('java5') ? java5Limits : RESUMES
+        results.push([user.name, limits, await user.outageSoFar(sinceMs)])
+      }
+    }
     for (let round = 0; round < rounds * SCALE; round++) {
       const index = await machines.holder()
       await machines.apogee(`broker lead broker-a/n${index}`)
       await Promise.all(users.map((user) => user.catchUp()))
-      const sinceMs = Date.now()
-      await begin(index)
-      await Promise.all(users.map((user) => user.catchUp()))
-      for (const user of users) results.push([user.name, await user.outageSoFar(sinceMs)])
-      await end(index)
-      await machines.waitForDoctor()
+      await measure(() => begin(index), java5)
+      // The member's return must not interrupt the clients for longer than its failure may.
+      await measure(async () => {
+        await end(index)
+        await machines.waitForDoctor()
+      })
       for (const machine of machines.all)
         await machine.run('systemctl is-active apogee-keepalived@broker-a')
     }
-    for (const [user, outage] of results) t.diagnostic(`${user}: ${JSON.stringify(outage)}`)
+    for (const [user, , outage] of results) t.diagnostic(`${user}: ${JSON.stringify(outage)}`)
     await Promise.all(users.map((user) => user.judge(t, name)))
-    for (const [user, outage] of results) {
-      assertOutage(user, outage, user.startsWith('java5') ? (java5 ?? RESUMES) : RESUMES)
-    }
+    for (const [user, limits, outage] of results) assertOutage(user, outage, limits)
   })
 }

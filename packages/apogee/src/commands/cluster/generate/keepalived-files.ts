@@ -46,6 +46,8 @@ function keepalivedConf({ broker, virtualAddress }: Broker, routerId: number): s
   return `# The virtual address of ${brokerName}. Any member can hold it, because followers relay connections to the leader.
 global_defs {
   vrrp_version 3
+  # After a partition, two members can hold the address. The one that keeps it must notice, and announce it again.
+  vrrp_higher_prio_send_advert true
   enable_script_security
   script_user apogee
 }
