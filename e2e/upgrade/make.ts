@@ -4,7 +4,7 @@
 //
 // NAME is one of the functions below, when the format of one folder alone is new.
 //
-// Run this once for each commit that docs/internals/architecture.md names for a new format, and add the names to
+// Run this once for each commit that docs/reference/store-files.md names for a new format, and add the names to
 // FIXTURES in stores.ts. Never replace a fixture, because users have such folders.
 import {
   appendFileSync,
