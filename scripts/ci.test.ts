@@ -7,11 +7,10 @@ import { type TestContext, test } from 'node:test'
 import { affectedSuites, changedPaths } from './ci/affected.ts'
 import { readOptions } from './ci/options.ts'
 import { isResumable, PassedSections } from './ci/passed.ts'
-import { excerpt } from './ci/report.ts'
+import { excerpt, verdictOf } from './ci/report.ts'
 import { schedule } from './ci/schedule.ts'
 import { affectedSections, environmentOf, sectionsOf } from './ci/sections.ts'
 import { contains, testsUsing } from './test/imports.ts'
-import { LONG_FILES, LONG_SUITES } from './test/long-tests.ts'
 import { filesOf, RUNS, type Run, variablesOf } from './test/runs.ts'
 import { SUITES, type Suite } from './test/suites.ts'
 
@@ -31,7 +30,10 @@ test('every file runs once in the release run, or with all its cases in the comp
   const release = allFiles('release')
   const compatibility = allFiles('compatibility')
   deepEqual(new Set([...release, ...compatibility]), new Set(allFiles('full')))
-  equal(new Set(release).size, release.length)
+  const endToEnd = SUITES.filter(({ kind }) => kind === 'e2e').flatMap((one) =>
+    filesOf(one, 'release'),
+  )
+  equal(new Set(endToEnd).size, endToEnd.length)
   for (const suite of SUITES) {
     deepEqual(variablesOf(suite, 'compatibility'), variablesOf(suite, 'full'))
     const { APOGEE_RELEASE, ...others } = variablesOf(suite, 'release')
@@ -39,26 +41,19 @@ test('every file runs once in the release run, or with all its cases in the comp
     equal(APOGEE_RELEASE, suite.kind === 'e2e' ? '1' : undefined)
     if (suite.kind !== 'e2e') continue
     for (const file of testsUsing(suite.files(), /isReleaseRun|APOGEE_RELEASE/)) {
-      const isLong = LONG_SUITES.includes(suite.name) || globSync(LONG_FILES).includes(file)
-      deepEqual([file, release.includes(file), compatibility.includes(file)], [file, !isLong, true])
+      ok(release.includes(file) && compatibility.includes(file), file)
     }
   }
 })
 
-test('every entry of the long tests exists, and the gate runs a part of each long suite', () => {
-  for (const pattern of LONG_FILES) {
-    const names = /\{(.*)\}/.exec(pattern)?.[1]?.split(',') ?? ['']
-    for (const one of names.map((name) => pattern.replace(/\{.*\}/, name)))
-      ok(globSync(one).length > 0, one)
-  }
-  const gate = allFiles('gate')
-  for (const name of LONG_SUITES) {
-    const files = filesOf(suiteNamed(name), 'compatibility')
-    ok(
-      files.some((file) => gate.includes(file)),
-      name,
-    )
-  }
+test('the release run includes the gate, the history explorer and the long forms of the simulators', () => {
+  const release = new Set(allFiles('release'))
+  const long = SUITES.filter(({ kind }) => kind === 'long').flatMap(({ files }) => files())
+  deepEqual(
+    [...allFiles('gate'), ...long].filter((file) => !release.has(file)),
+    [],
+  )
+  ok(sectionsOf('release', 1).some(({ name }) => name === 'histories'))
 })
 
 test('a file that names an Apache server, an old client or an earlier release is in the compatibility run', () => {
@@ -71,8 +66,8 @@ test('a file that names an Apache server, an old client or an earlier release is
   )
 })
 
-test('the release run never resumes', () => {
-  deepEqual(RUNS.filter(isResumable), ['compatibility', 'full'])
+test('the long runs resume', () => {
+  deepEqual(RUNS.filter(isResumable), ['release', 'compatibility', 'full'])
   throws(() => readOptions(['--full'], { APOGEE_RELEASE: '1' }), /APOGEE_RELEASE must not be set/)
 })
 
@@ -134,7 +129,7 @@ test('only the exploration run uses new seeds', () => {
 for (const [line, error] of [
   ['--full --timing', /--full cannot be used with --timing/],
   ['--release --compatibility', /--release cannot be used with --compatibility/],
-  ['--release --again', /--again requires --full or --compatibility/],
+  ['--timing --again', /--again requires --full, --release or --compatibility/],
   ['--again', /--again requires --full/],
   ['--full --minutes 5', /--minutes requires --explore/],
   ['--timing --jobs 2', /--jobs cannot be used with --timing/],
@@ -227,6 +222,18 @@ test('a passed section is remembered only for its commit and run, until it fails
   equal(new PassedSections(root, 'full').has('cli'), false)
   commit()
   equal(new PassedSections(root, 'full').has('cli'), false)
+})
+
+test('the last line of a long run says whether all its sections have passed on the commit', (t) => {
+  const { root } = repository(t)
+  const all = [{ name: 'cli' }, { name: 'kill' }]
+  const verdict = (): string => verdictOf('release', all, new PassedSections(root, 'release'))
+  new PassedSections(root, 'release').add('cli')
+  match(verdict(), /^The release run is incomplete on \w{8}\. Not passed: kill$/)
+  new PassedSections(root, 'release').add('kill')
+  match(verdict(), /^All sections of the release run have passed on \w{8}\.$/)
+  writeFileSync(join(root, 'file'), '')
+  match(verdict(), /not recorded: the files are not committed/)
 })
 
 test('a section is not recorded if the files changed while it ran', (t) => {

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto'
 import { affectedSuites, changedPaths } from './ci/affected.ts'
 import { type Options, readOptions, USAGE, UsageError } from './ci/options.ts'
 import { isResumable, PassedSections } from './ci/passed.ts'
-import { printSummary } from './ci/report.ts'
+import { printSummary, verdictOf } from './ci/report.ts'
 import { type Result, runSection } from './ci/run-section.ts'
 import { schedule } from './ci/schedule.ts'
 import { affectedSections, asRoot, type Section, sectionsOf } from './ci/sections.ts'
@@ -52,6 +52,9 @@ async function main(options: Options): Promise<number> {
     results.push(result)
   })
   printSummary(earlier, results, process.env['APOGEE_SEED'])
+  if (passed !== null) {
+    console.log(verdictOf(options.run, sectionsOf(options.run, options.minutes), passed))
+  }
   return results.every(({ failure }) => failure === null) ? 0 : 1
 }
 

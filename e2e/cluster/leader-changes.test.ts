@@ -4,7 +4,7 @@
 import { deepEqual } from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { assertBound, isReleaseRun } from '@apogee/base/testing'
+import { assertBound } from '@apogee/base/testing'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { Cluster } from '../harness/cluster.ts'
@@ -15,7 +15,7 @@ import { requireSendOk, Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
 import { LoadBalancer } from './load-balancer.ts'
 
-const CHANGES = isReleaseRun() ? 2 : 10
+const CHANGES = 10
 const TOPIC = 'Orders'
 const QUEUES = 2
 const TARGET_MS = 5000

@@ -3,7 +3,7 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { Prng } from '@apogee/base'
-import { isFullRun, isReleaseRun, randomSeed, runCount } from '@apogee/base/testing'
+import { isFullRun, randomSeed, runCount } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -16,7 +16,7 @@ import { readMember } from './read-member.ts'
 import { USERS_TOPIC, Users } from './users.ts'
 
 const SEED = randomSeed()
-const HAS_ALL_ROUNDS = isFullRun() && !isReleaseRun()
+const HAS_ALL_ROUNDS = isFullRun()
 const KILLS = runCount({ quick: HAS_ALL_ROUNDS ? 20 : 3 })
 const CLIENTS_KILLS = HAS_ALL_ROUNDS ? 3 : 1
 const ENOUGH = 200

@@ -4,7 +4,6 @@
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isReleaseRun } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { isClientInRun } from '../harness/old-clients.ts'
@@ -96,12 +95,9 @@ test('clients continue when the leader hangs [full]', async (t) => {
   await failLeader(t, (leader) => leader.suspend(), exceptions)
 })
 
-// The release run has planned stops in planned-stop.test.ts and leader-changes.test.ts.
-if (!isReleaseRun()) {
-  test('SIGTERM of the leader fails no send [full]', async (t) => {
-    await failLeader(t, (leader) => leader.stop())
-  })
-}
+test('SIGTERM of the leader fails no send [full]', async (t) => {
+  await failLeader(t, (leader) => leader.stop())
+})
 
 async function failLeaderWithWitness(
   t: TestContext,

@@ -2,12 +2,12 @@
 // command line.
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { isFullRun, isReleaseRun, randomSeed, runCount } from '@apogee/base/testing'
+import { isFullRun, randomSeed, runCount } from '@apogee/base/testing'
 import { chosenTarget } from '../harness/target.ts'
 import { type KillOptions, killRun, showReport } from './run.ts'
 
 // With the gate's seed, the last two of eight cycles also kill the broker while it starts.
-const cycles = runCount({ quick: isFullRun() && !isReleaseRun() ? 35 : 8 })
+const cycles = runCount({ quick: isFullRun() ? 35 : 8 })
 const seed = randomSeed()
 
 test(`nothing acknowledged or consumed is lost in ${cycles} kills (seed ${seed})`, async () => {

@@ -6,8 +6,8 @@ import { isResumable } from './passed.ts'
 export const USAGE = `.ci/run [RUN] [OPTION...] [SECTION...]
 
 Without RUN, the gate runs.
-  --release        30 minutes of tests with this checkout's servers and current clients; never resumes
-  --compatibility  the tests that need Apache's servers, old clients, earlier releases or containers; long tests
+  --release        the gate, and every test that needs only this checkout's servers and current clients
+  --compatibility  the tests that need Apache's servers, old clients, earlier releases or containers
   --full           both: every suite, with fixed seeds and no bounds on time or memory
   --timing         the tests that have such bounds, one at a time; needs an idle machine
   --explore        the randomized tests and the simulators, with new seeds
@@ -15,7 +15,7 @@ Without RUN, the gate runs.
   --list           print the selected sections instead of running them
   --since REF      select the suites that the changes since this commit affect
   --jobs N         run N sections at a time; the default is the number of cores
-  --again          with --full or --compatibility: also run the sections that have passed on this commit
+  --again          with --release, --compatibility or --full: also run the sections that have passed on this commit
   --minutes M      with --explore: the time for the simulators; the default is 20`
 
 export class UsageError extends Error {}
@@ -53,7 +53,7 @@ export function readOptions(args: readonly string[], env: NodeJS.ProcessEnv): Op
   const [run = 'gate', otherRun] = RUNS.filter((one) => one !== 'gate' && values[one] === true)
   if (otherRun !== undefined) throw new UsageError(`--${run} cannot be used with --${otherRun}`)
   if (values.again === true && !isResumable(run)) {
-    throw new UsageError('--again requires --full or --compatibility')
+    throw new UsageError('--again requires --full, --release or --compatibility')
   }
   if (values.minutes !== undefined && run !== 'explore') {
     throw new UsageError('--minutes requires --explore')

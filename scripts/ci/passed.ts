@@ -3,9 +3,9 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Run } from '../test/runs.ts'
 
-/** Whether a run skips the sections that have passed. The release run must pass in one piece. */
+/** Whether a run skips the sections that have passed. */
 export function isResumable(run: Run): boolean {
-  return run === 'full' || run === 'compatibility'
+  return run === 'release' || run === 'compatibility' || run === 'full'
 }
 
 /**
@@ -15,7 +15,7 @@ export function isResumable(run: Run): boolean {
 export class PassedSections {
   private readonly root: string
   private readonly run: Run
-  private readonly commit: string | null
+  readonly commit: string | null
 
   constructor(root: string, run: Run) {
     this.root = root

@@ -1,3 +1,5 @@
+import type { Run } from '../test/runs.ts'
+import type { PassedSections } from './passed.ts'
 import type { Result } from './run-section.ts'
 
 const FAILURE_LINES = 60
@@ -26,6 +28,19 @@ export function printSummary(
   if (seed !== undefined && seeded.length > 0) {
     console.error(`Replay with: APOGEE_SEED=${seed} .ci/run --explore ${seeded.join(' ')}`)
   }
+}
+
+/** Says whether all sections of a run have passed on this commit, including those that were not selected this time. */
+export function verdictOf(
+  run: Run,
+  all: readonly { readonly name: string }[],
+  passed: PassedSections,
+): string {
+  if (passed.commit === null) return `The ${run} run is not recorded: the files are not committed.`
+  const commit = passed.commit.slice(0, 8)
+  const open = all.map(({ name }) => name).filter((name) => !passed.has(name))
+  if (open.length === 0) return `All sections of the ${run} run have passed on ${commit}.`
+  return `The ${run} run is incomplete on ${commit}. Not passed: ${open.join(' ')}`
 }
 
 /** Returns the test runner's list of failing tests without Node's own stack frames, or else the end of the output. */

@@ -62,7 +62,7 @@ function npmSection(name: string, args: readonly string[]): Section {
 function suiteSection(suite: Suite, run: Run): Section {
   const script = suite.name === 'test' ? ['test'] : ['run', `test:${suite.name}`]
   const plain = npmSection(suite.name, [...script, '--', '--run', run])
-  const isBackground = suite.name === 'simulator' && (run === 'full' || run === 'compatibility')
+  const isBackground = suite.name === 'simulator' && (run === 'full' || run === 'release')
   return {
     name: suite.name,
     command: suite.needsRoot === true ? asRoot(plain.command) : plain.command,

@@ -1,7 +1,6 @@
 // The kinds of run, and the files that each takes from a suite. CONTRIBUTING.md describes them.
 import { globSync } from 'node:fs'
 import { testsUsing } from './imports.ts'
-import { LONG_FILES, LONG_SUITES } from './long-tests.ts'
 import type { Suite } from './suites.ts'
 
 export const RUNS = ['gate', 'release', 'compatibility', 'full', 'timing', 'explore'] as const
@@ -14,10 +13,10 @@ const OMITS_CASES = /^import \{[^}]*\bisReleaseRun\b[^}]*\} from '@apogee\/base\
 
 /**
  * The files that need Apache's servers, an old client, an earlier release or a container. A file that uses
- * `isReleaseRun` is in both runs, whether or not it is listed here, unless it is a long test.
+ * `isReleaseRun` is in both runs, whether or not it is listed here.
  */
 const COMPATIBILITY = [
-  'e2e/{bridges,containers,differential,exchange,migration}/*.test.ts',
+  'e2e/{bridges,containers,differential,exchange,junit,migration}/*.test.ts',
   'e2e/access/verdicts.test.ts',
   'e2e/browser/apache.test.ts',
   'e2e/client/{batch-queues,behaviour/apache}.test.ts',
@@ -38,11 +37,9 @@ export function filesOf(suite: Suite, run: Run): string[] {
 }
 
 function divide(suite: Suite, files: string[]): Record<'release' | 'compatibility', string[]> {
-  if (LONG_SUITES.includes(suite.name)) return { release: [], compatibility: files }
-  if (suite.kind === 'unit') return { release: files, compatibility: [] }
-  const long = globSync(LONG_FILES)
-  const listed = [...globSync(COMPATIBILITY), ...long]
-  const mixed = testsUsing(files, OMITS_CASES).filter((file) => !long.includes(file))
+  if (suite.kind !== 'e2e') return { release: files, compatibility: [] }
+  const listed = globSync(COMPATIBILITY)
+  const mixed = testsUsing(files, OMITS_CASES)
   return {
     release: files.filter((file) => mixed.includes(file) || !listed.includes(file)),
     compatibility: files.filter((file) => mixed.includes(file) || listed.includes(file)),

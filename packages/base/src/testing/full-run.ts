@@ -8,7 +8,7 @@ export function isFullRun(): boolean {
 }
 
 /**
- * Whether to run fewer rounds, and to omit the cases that need Apache's servers, an old client, an earlier release or a
+ * Whether to omit the cases that need Apache's servers, an old client, an earlier release or a
  * container. The compatibility run includes every test file that uses this function, with all of its cases.
  */
 export function isReleaseRun(): boolean {
