@@ -95,13 +95,11 @@ test('several masters share topics, and each NameServer knows all of them', asyn
   )
 })
 
-test('a mistyped option causes a warning that names the right one', async () => {
-  const warnings: string[] = []
-  const note = ({ message }: Error): void => void warnings.push(message)
-  process.on('warning', note)
+test('a mistyped option causes a warning that names the right one', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {})
   const mistyped = { topic: ['orders'], topics: { orders: { queue: 4 } } } as object
   await using _cluster = await startCluster(mistyped)
-  process.off('warning', note)
+  const warnings = mock.calls.map((call) => call.arguments[0])
   deepEqual(warnings, [
     'startCluster: topic: no such option, did you mean topics?',
     'startCluster: topics: orders: queue: no such option, did you mean queues?',
