@@ -123,3 +123,18 @@ test('through any sequence of pauses nothing is lost, doubled or put out of orde
     { numRuns: 400, examples: [STALL] },
   )
 })
+
+test('a connection whose sends are stalled accepts half as many again, which lets a pull behind them through', () => {
+  const { send, parked } = parking()
+  const { net, clock } = serve([send, hotHandler(PULL, 'pull', KIB, () => {})], limits)
+  const socket = net.open()
+  const codes = [SEND, SEND, SEND, SEND, SEND, PULL, SEND, SEND]
+  socket.deliver(Buffer.concat(codes.map((code, opaque) => frameOf({ code, opaque }))))
+  const state = (): unknown[] => [
+    parked.length,
+    framesIn(socket.output()).map(({ opaque }) => opaque),
+  ]
+  equal(parked.length, 4)
+  clock.advance(3 * STALLED_MS)
+  deepEqual(state(), [6, [5]])
+})
