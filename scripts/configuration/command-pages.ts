@@ -43,7 +43,7 @@ export function mqadminPage(commands: readonly ListedCommand[]): string {
     return `${text}\nAlso available as [\`${other}\`](commands.md#${anchorOf(other)}).\n`
   })
   const unsupported = unsupportedCommands.map(({ name, reason }) => {
-    return entry(`### mqadmin ${name}`, `Not supported: ${reason}.`)
+    return entry(`### mqadmin ${name}`, `Apogee omits this command: ${reason}.`)
   })
   return [MQADMIN_INTRO, '## Supported\n', ...supported, '## Unsupported\n', ...unsupported].join(
     '\n',

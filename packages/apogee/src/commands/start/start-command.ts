@@ -57,6 +57,10 @@ export function addStartCommand(program: Command): void {
     )
   addServerOptions(command).addHelpText(
     'after',
+    '\nThe broker also serves the gRPC SDKs, on port 8081 (grpcServerPort).',
+  )
+  command.addHelpText(
+    'after',
     examples(
       'apogee start',
       'apogee start --secure',
