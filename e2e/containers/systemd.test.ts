@@ -107,6 +107,21 @@ test('a second group starts beside the first, and an edited file is not replaced
   equal(await property(first, 'MainPID'), pid)
 })
 
+test('an invalid file is not installed, and a setting that both sides have made is no conflict', async () => {
+  const machine = machines[1]!
+  const file = 'etc/apogee/broker-b.conf'
+  const installCopy = 'sh /tmp/copy/install.sh'
+  await machine.run(`cp -rp /shared/mq/mq2.example.com /tmp/copy; cp /${file} /tmp/before`)
+  await machine.run(`echo flushDiskType = SYNC >> /tmp/copy/${file}`)
+  for (let attempt = 0; attempt < 2; attempt++) {
+    match((await machine.tryRun(installCopy)).stderr, /broker-b.conf is invalid/)
+  }
+  await machine.run(`cmp /${file} /tmp/before`)
+  await machine.run(`sed -i '$s/.*/fileReservedTime = 48/' /tmp/copy/${file}`)
+  await machine.run(`sed -i '1a fileReservedTime=48' /${file}`)
+  match(await machine.run(installCopy), /^saved \S+broker-b.conf as .*\ninstalled /)
+})
+
 test('an installation does not start a masked broker', async () => {
   const machine = machines[2]!
   await machine.run('systemctl mask --now apogee-broker@broker-b')

@@ -20,6 +20,7 @@ fail() {
 has() { command -v "$1" >/dev/null; }
 as_apogee() { setpriv --reuid apogee --regid apogee --clear-groups "$@"; }
 same() { [ -f "$1" ] && [ -f "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
+settings_in() { sed -n 's/^[[:space:]]*\([^#![:space:]=]*\)[[:space:]]*=[[:space:]]*/\1=/p' "$1" | sort; }
 is_masked() { [ "$(systemctl is-enabled "$1" 2>/dev/null)" = masked ]; }
 paths() { echo "$files" | cut -d ' ' -f 1; }
 
@@ -37,11 +38,17 @@ interface_of() {
   ip $family -o route show match "$1" | sed -n '/^default/d; / via /d; s/.* dev \([^ ]*\).*/\1/p' | head -n 1
 }
 
+# A broker that edits its file may order the settings differently from the generator.
+has_same_settings() {
+  case $1 in etc/apogee/*.conf) [ "$(settings_in "$1")" = "$(settings_in "/$1")" ] ;; *) false ;; esac
+}
+
 # Prints what to do with a file: nothing, keep (an edit), write or conflict.
 action_for() {
   if same "$1" "/$1"; then echo nothing
   elif [ ! -e "/$1" ] || same "/$1" "$record/$1"; then echo write
   elif same "$1" "$record/$1"; then echo keep
+  elif has_same_settings "$1"; then echo write
   else echo conflict
   fi
 }
@@ -67,13 +74,31 @@ check_machine() {
   edited=
   for path in $(paths); do [ "$(action_for "$path")" != conflict ] || edited="$edited /$path"; done
   [ -z "$edited" ] || fail "nothing was installed, because these files have changed both here and in the new version:$edited.
-Copy the edits that you need to this directory's files. Then add --force, which saves and replaces the installed ones."
+To keep an edit, repeat it where you generate the files: with --set, or in the output directory. An edit of this copy is lost with the next one.
+Then copy the directory again. If the files still differ, add --force, which saves and replaces the installed ones."
+}
+
+# The servers own /etc/apogee, so root must not follow links in it. An invalid configuration does not replace a valid one.
+write_server_file() {
+  staged=/${1%/*}/new.${1##*/}
+  as_apogee sh -ec 'umask 077; mkdir -p "${1%/*}"; cat >"$1"; sync "$1"' sh "$staged" <"$1"
+  case $1 in
+  */namesrv.conf) role=namesrv ;;
+  *.conf) role=broker ;;
+  *.json) role=proxy ;;
+  *) role= ;;
+  esac
+  if [ -n "$role" ] && ! problems=$(cd / && as_apogee env HOME=/ apogee config check "$staged" --role $role 2>&1 </dev/null); then
+    as_apogee rm "$staged"
+    fail "$1 is invalid, and was not installed:
+$problems"
+  fi
+  as_apogee mv "$staged" "/$1"
 }
 
 write_file() {
   case $1 in
-  # The servers own this directory, so root must not follow links in it.
-  etc/apogee/*) as_apogee sh -ec 'umask 077; mkdir -p "${1%/*}"; cat >"$1.new"; sync "$1.new"; mv "$1.new" "$1"' sh "/$1" <"$1" ;;
+  etc/apogee/*) write_server_file "$1" ;;
   *.sh) install -D -m 755 "$1" "/$1" ;;
   *) install -D -m 644 "$1" "/$1" ;;
   esac
@@ -87,20 +112,22 @@ install_files() {
   for directory in $backup_directories; do
     mkdir -p "${directory%/*}"
     [ -d "$directory" ] || install -d -o apogee -g apogee -m 700 "$directory"
+    as_apogee test -w "$directory" || fail "the user apogee cannot write backups to $directory: check it and its parents"
   done
   while read -r path users; do
     action=$(action_for "$path")
     if [ "$action" = keep ]; then
       echo "kept /$path, which was edited on this machine"
     elif [ "$action" != nothing ]; then
-      if [ "$action" = conflict ]; then
+      if [ -f "/$path" ] && { [ "$action" = conflict ] || [ "${path##*.}" = conf ]; }; then
         copy=$record/replaced/$(date +%Y%m%dT%H%M%S)/$path
         install -D -m 600 "/$path" "$copy"
         echo "saved /$path as $copy"
       fi
       write_file "$path"
       echo "installed /$path"
-      changed="$changed $users "
+      # A later run reloads these units if this one fails first.
+      printf ' %s ' "$users" >>$record/changed
     fi
     install -D -m 600 "$path" "$record/$path"
   done <<END
@@ -129,19 +156,21 @@ omit_masked_units() {
 start_units() {
   omit_masked_units
   [ -n "$units" ] || return 0
+  changed=$(cat $record/changed 2>/dev/null || true)
   reloaded=
   for unit in $units; do
     case $changed in *" $unit "*) if systemctl --quiet is-active "$unit"; then reloaded="$reloaded $unit"; fi ;; esac
   done
   systemctl --quiet enable $units
   for unit in $reloaded; do systemctl reload "$unit" || fail "$unit rejects its new files: see journalctl -u $unit"; done
+  rm -f $record/changed
   systemctl start $units || fail "a unit did not start: see journalctl -u 'apogee-*'"
   echo "running: $units"
   [ -z "$reloaded" ] || echo "Running units were reloaded. If their logs say that a change needs a restart, or a unit file has changed,
 run this on one machine at a time: systemctl restart$reloaded"
 }
 
-force= start=yes changed=
+force= start=yes
 for option in "$@"; do
   case $option in
   --force) force=yes ;;

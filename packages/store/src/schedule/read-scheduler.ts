@@ -203,7 +203,7 @@ export class ReadScheduler {
     this.countRead(owner, length, startMs)
   }
 
-  /** Drops the turns that can be dropped, ends the hung reads and stops limiting the others, because the store is closing. */
+  /** For a closing store: drops the turns that can be dropped, ends the hung reads and stops limiting the others. */
   drain(): void {
     this.isDraining = true
     this.dropAskedBefore(Number.POSITIVE_INFINITY)

@@ -128,6 +128,8 @@ const REFUSED: readonly (readonly [flags: string, error: RegExp])[] = [
   [`${RAFT} --proxy-port 10913`, /another server on mq1/],
   [`${RAFT} --proxy-address lb`, /requires --proxy-port/],
   [`${RAFT} --tls-cert a.pem`, /must be used together/],
+  [`${RAFT} --proxy-port 10909`, /another server on mq1/],
+  [`${RAFT} --set authenticationEnabled=true`, /use --secure/],
   [`${RAFT} --set listenPort=1`, /the layout determines/],
   [`${RAFT} --set fileReservedTime=long`, /--set fileReservedTime/],
   [`${RAFT} --set fileReservedTim=1`, /--set fileReservedTim/],
@@ -180,6 +182,12 @@ test('the value of a setting reaches the broker unchanged', async (t) => {
     problems.filter(({ severity }) => severity === 'error'),
     [],
   )
+})
+
+test('the page lists every port that clients use, including the VIP channel', async (t) => {
+  const output = new Output(t)
+  await output.generate(RAFT)
+  match(output.text('README.md'), /^\| mq1 \| 9876, 10909, 10911, /m)
 })
 
 test('a later run cannot remove or move servers', async (t) => {
@@ -267,6 +275,9 @@ test('each machine gets its own certificate, which must list it', async (t) => {
     (await output.attempt('--mode single --hosts mq1', ...tls)).err,
     /mq1.pem does not list mq1/,
   )
+  writeFileSync(join(folder, 'other.pem'), issue('other').cert)
+  const otherCa = tls.with(-1, join(folder, 'other.pem'))
+  match((await output.attempt('--mode single --hosts localhost', ...otherCa)).err, /lacks the CA/)
   ok(!existsSync(output.dir))
   await output.generate('--mode single --hosts localhost', ...tls)
   equal(output.text('localhost/etc/apogee/tls/server.key'), key)

@@ -22,6 +22,8 @@ const NAMESRV_HTTP_PORT = 9877
 const PROXY_HTTP_PORT = 8083
 /** The default dLegerClientPort, relative to the main port. */
 const CLIENT_OFFSET = 4
+/** Java clients up to 4.4 send to this port by default. */
+const VIP_CHANNEL_OFFSET = -2
 
 export interface Broker {
   readonly broker: PlannedBroker
@@ -99,10 +101,9 @@ function bindAddressOf({ hosts, ipv6, standbyHosts, virtualAddresses }: Options)
 function checkProxyPort(layout: Layout, machine: Machine): void {
   const { proxyPort } = layout.options
   if (!machine.hasProxy) return
-  const isTaken =
-    portsOf(layout, machine).some(([use, port]) => use !== 'proxy' && port === proxyPort) ||
-    // A broker also listens for the VIP channel.
-    machine.brokers.some(({ broker }) => broker.port - 2 === proxyPort)
+  const isTaken = portsOf(layout, machine).some(
+    ([use, port]) => use !== 'proxy' && port === proxyPort,
+  )
   if (isTaken) throw invalid(`--proxy-port ${proxyPort}: another server on ${machine.host} uses it`)
 }
 
@@ -135,6 +136,7 @@ export function portsOf(layout: Layout, machine: Machine): [PortUse, number][] {
     if (isRaft) ports.push(['replication', raftPortOf(broker)])
     if (broker.isWitness) continue
     ports.push(['broker', broker.port], ['grpc', broker.port + GRPC_OFFSET])
+    ports.push(['broker', broker.port + VIP_CHANNEL_OFFSET])
     if (virtualAddress !== null) ports.push(['virtual', clientPortOf(broker)])
     if (hasStandby || (!isRaft && layout.shape.slaves > 0)) {
       ports.push(['replication', replicationPortOf(broker, hasStandby)])

@@ -135,6 +135,9 @@ function checkSetting({ key, value }: Setting): void {
   if (!/^[a-z][\w.]*$/i.test(key) || /\p{Cc}/u.test(value)) {
     throw invalid(`--set ${JSON.stringify(key)}: must be a setting's name and a value of one line`)
   }
+  if (key === 'authenticationEnabled') {
+    throw invalid(`--set ${key}: access control also needs secrets`, 'use --secure instead')
+  }
   if (LAYOUT_KEY.test(key)) {
     throw invalid(
       `--set ${key}: the layout determines this setting`,
@@ -160,7 +163,10 @@ function checkOnlyAdds(previous: Options, options: Options): void {
     if (missing !== undefined) throw invalid(`${option} must still list ${missing}`, hint)
   }
   if (previous.backupHost !== undefined && previous.backupHost !== options.backupHost) {
-    throw invalid(`--backup-host cannot change from ${previous.backupHost}`, hint)
+    throw invalid(
+      `--backup-host cannot change from ${previous.backupHost}`,
+      'its timers and backups would stay behind; to back up from another machine too, run `apogee backup` there',
+    )
   }
   const moved = previous.virtualAddresses.find((one, at) => options.virtualAddresses[at] !== one)
   if (moved !== undefined) {

@@ -4,9 +4,11 @@ import { parseAddress } from '@apogee/remoting'
 import { shippedFile } from '../../../own-package.ts'
 import { newPassword } from '../../../secure/secret-file.ts'
 import { SECRET_FILES } from '../../../secure/secure-files.ts'
+import { parseCertificates } from '../../../tls/pem.ts'
 import { ClusterError } from '../cluster-error.ts'
 import { checkTls } from '../cluster-tls.ts'
 import type { Inputs, Texts } from './cluster-files.ts'
+import { invalid } from './hosts.ts'
 import type { Layout, Machine } from './layout.ts'
 import { readText } from './output-directory.ts'
 
@@ -49,9 +51,18 @@ async function certificateOf({ options }: Layout, machine: Machine): Promise<Tex
     names.push(parseAddress(proxyAddress)?.host ?? proxyAddress)
   }
   await checkTls(paths, names, "add each to the certificate's subjectAltName")
+  const [chain, authorities] = [readText(paths.tlsCert) ?? '', readText(paths.tlsPeerCa) ?? '']
+  const presented = parseCertificates(paths.tlsCert, Buffer.from(chain)).all
+  const trusted = parseCertificates(paths.tlsPeerCa, Buffer.from(authorities)).all
+  if (!presented.some((one) => trusted.some(({ publicKey }) => one.verify(publicKey)))) {
+    throw invalid(
+      `${paths.tlsPeerCa} lacks the CA of ${paths.tlsCert}, so the servers would reject each other`,
+      'add the CA to the former, and any intermediate certificates to the latter',
+    )
+  }
   return new Map([
-    ['server.pem', readText(paths.tlsCert) ?? ''],
+    ['server.pem', chain],
     ['server.key', readText(paths.tlsKey) ?? ''],
-    ['ca.pem', readText(paths.tlsPeerCa) ?? ''],
+    ['ca.pem', authorities],
   ])
 }
