@@ -32,6 +32,8 @@ export class ReadAhead {
   private isReading = false
   /** The end of the last successful read. */
   private readEnd = -1
+  /** The end of the last frame. */
+  private sentEnd = -1
   /** The `logVersion` of the chunks. */
   private version = -1
 
@@ -43,9 +45,12 @@ export class ReadAhead {
   /** Returns how many bytes at `offset` a frame can have. Drops the chunks that are of no use for that offset. */
   available(offset: number): number {
     const { chunks, host } = this
+    // The follower may have rejected damaged bytes, which a new read can find repaired or replaced by a hole.
+    const isResend = offset < this.sentEnd
+    if (isResend) this.sentEnd = -1
     for (let first = chunks[0]; first !== undefined; first = chunks[0]) {
       // After a truncation or a change of role, the bytes at this offset may be of another term than the append says.
-      const isCurrent = this.version === host.logVersion
+      const isCurrent = this.version === host.logVersion && !isResend
       if (isCurrent && first.from <= offset && offset < first.end) return first.end - offset
       this.memory.release(chunks.shift()!.frame)
     }
@@ -81,6 +86,7 @@ export class ReadAhead {
     const isWhole = append.length === chunk.end - chunk.from && append.members === null
     const inPlace = (size: number): Buffer => chunk.frame.subarray(0, size)
     const frame = encodeMessage(append, isWhole ? inPlace : this.memory.acquire)
+    this.sentEnd = append.from + append.length
     if (isWhole) this.chunks.shift()
     else {
       const at = LOG_BYTES_AT + append.from - chunk.from
