@@ -160,3 +160,27 @@ describe('reads that hang skip nothing, and are not taken for damage', () => {
   history('single', 'filled', ['restart a0, and consume while reads of its consumequeue hang'])
   history('async', 'filled', ['restart a0, and consume while reads of its commitlog hang'])
 })
+
+describe('a master that is kept after a divergence rewinds the consumers of the other side', () => {
+  history(
+    'async',
+    'filled',
+    ['empty the test cluster', 'consume', 'roll a0 back to its snapshot'],
+    { seed: 14800 },
+  )
+})
+
+describe('a follower gets past a range that its leader has lost', () => {
+  history(
+    'witness',
+    'degraded',
+    ['kill a0', 'start a0', 'consume', 'put back the older commitlog of a0'],
+    { seed: 14974 },
+  )
+  history(
+    'witness+standby',
+    'degraded',
+    ['delete the first log file of a0', 'send', 'delete the last log file of a0'],
+    { seed: 15407, keepsMaster: false },
+  )
+})

@@ -81,6 +81,17 @@ export class LogBreaks implements PersistedTable {
     this.onChange()
   }
 
+  /** Makes this start of a master count as a loss, because a replica has turned out to have other messages. */
+  confirmLoss(): void {
+    const { current } = this
+    if (current === null || current.kind === 'loss') return
+    const loss = { ...current, kind: 'loss' } as const
+    // As in `started`, a loss supersedes the other kinds.
+    this.all = [...this.all.filter(({ kind }) => kind === 'loss'), loss]
+    this.current = loss
+    this.onChange()
+  }
+
   /** The losses, as a master tells them to its replicas. */
   get losses(): HaLoss[] {
     const losses = this.all.filter(({ kind }) => kind === 'loss')

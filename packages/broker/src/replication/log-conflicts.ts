@@ -216,6 +216,8 @@ export class LogConflicts {
       this.restart(OUTDATED_MASTER)
       return uncountedPart(from, appended)
     }
+    // Consumers may have read the slave's messages, which tail recovery could not copy.
+    this.deps.logBreaks.confirmLoss()
     const known = this.found.get(slaveId)?.divergence.master ?? null
     const master = await countPart(store.replication, from, known)
     this.report({ slaveId, hasCommonPart: kind === 'diverged', master, slave })
