@@ -111,6 +111,7 @@ class FailingDisk {
             real.rename(from, to)
           }
         }
+        if (name === 'isWindows') return real.isWindows
         if (name !== 'open') return real[name].bind(real)
         return (...args: Parameters<Disk['open']>) => this.wrap(real.open(...args), failure)
       },

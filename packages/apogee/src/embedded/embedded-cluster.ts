@@ -349,6 +349,9 @@ export class EmbeddedCluster implements Cluster {
     if (!this.faults.cables.isWhole) return
     const count = this.nameserverNodes.filter((one) => one.isRunning && !one.isPaused).length
     for (const broker of brokers) {
+      // A Raft member that has started without a quorum registers only once it has a leader.
+      const isMember = this.settings.mode === 'raft' && !broker.isStandby
+      if (isMember && !this.mayElect(broker.index)) continue
       if (await broker.waitForRegistration(count, REGISTERED_MS)) continue
       const text = `${broker.name} is not registered with ${count} NameServers`
       throw new ApogeeError('CLUSTER_NOT_REGISTERED', text)

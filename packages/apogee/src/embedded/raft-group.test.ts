@@ -71,3 +71,10 @@ test('with stableAddress, the route from before an election reaches the new lead
   await cluster.waitFor(() => cluster.masters.length === 1, { timeoutMs: SOON_MS })
   equal((await client.send(address!, 'orders', 'after')).code, 0)
 })
+
+test('the members of a killed Raft group can be restarted one at a time', async () => {
+  await using cluster = await startCluster({ mode: 'raft' })
+  for (const broker of cluster.brokers) await broker.kill()
+  for (const broker of cluster.brokers) await broker.restart()
+  equal(cluster.masters.length, 1)
+})

@@ -118,6 +118,14 @@ test('the process ends with a killed parent, even during an advance and with its
   equal((await lines.next()).done, true)
 })
 
+test('the process ends during an advance when its output is closed, as behind a launcher', async (t) => {
+  const { ask, child } = run(t)
+  await ask(START)
+  child.stdin.write('{"op":"advance","ms":31536000000}\n')
+  child.stdout.destroy()
+  deepEqual(await once(child, 'exit'), [0, null])
+})
+
 test('a topic that exceeds a limit of the response is an error, not a partial result', async (t) => {
   const cluster = new ControlledCluster(silentLogger, { messagesMax: 2, bodyBytesMax: 10 })
   t.after(() => cluster.close())

@@ -7,6 +7,8 @@ import { invalidRequest, parseRequest } from './requests.ts'
 
 export const LINE_BYTES_MAX: number = 1024 * 1024
 const PARENT_POLL_MS = 500
+/** During a request, a space is written after this many polls. */
+const PROBE_POLLS = 2
 /** Log lines are dropped while this many wait for a parent that does not read stderr. */
 const UNREAD_LOG_LINES_MAX = 1000
 const NEWLINE = 0x0a
@@ -17,14 +19,19 @@ export async function serveLines(io: CliIo, signal: AbortSignal): Promise<number
   const ended = Promise.withResolvers<void>()
   const parent = process.ppid
   // The input stays open if the parent has passed it on to another child, and it is not read during a request.
+  let busyPolls: number | null = null
   const watch = setInterval(() => {
     if (!isParent(parent)) ended.resolve()
+    // A launcher such as npx outlives the test. Only a write shows that nobody reads the output any more.
+    if (busyPolls !== null && ++busyPolls % PROBE_POLLS === 0) io.out.write(' ').catch(ended.reject)
   }, PARENT_POLL_MS)
-  signal.addEventListener('abort', () => ended.resolve())
+  for (const one of [signal, io.out.closed]) one.addEventListener('abort', () => ended.resolve())
   let isServing = !signal.aborted
   const serve = async (): Promise<void> => {
     for await (const line of linesOf(io.input.stream)) {
+      busyPolls = 0
       const response = isServing && (await respond(cluster, line))
+      busyPolls = null
       if (!isServing) return
       await io.out.write(`${JSON.stringify(response)}\n`)
     }

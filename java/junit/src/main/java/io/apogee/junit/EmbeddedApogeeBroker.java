@@ -163,7 +163,11 @@ public final class EmbeddedApogeeBroker implements AutoCloseable {
     private String awaitLeader() {
         long startNanos = System.nanoTime();
         while (true) {
-            for (Map<?, ?> broker : brokersOf(call("status"))) {
+            List<Map<?, ?>> brokers = brokersOf(call("status"));
+            if (brokers.stream().noneMatch(EmbeddedApogeeBroker::isRunning)) {
+                throw new AssertionError("there is no leader, because no broker is running");
+            }
+            for (Map<?, ?> broker : brokers) {
                 if (isRunning(broker) && "master".equals(broker.get("role"))) return (String) broker.get("name");
             }
             pause(startNanos, DEFAULT_WAIT, "a leader");

@@ -94,7 +94,7 @@ final class ServerProcess {
         process.getOutputStream().flush();
         String line = responses.readLine();
         if (line == null) throw new IOException("the server closed its output");
-        return (Map<?, ?>) Json.parse(line);
+        return (Map<?, ?>) Json.parse(line.trim());
     }
 
     private String describeFailure() {
