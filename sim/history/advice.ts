@@ -30,7 +30,10 @@ export async function doctor({ scene }: History): Promise<Finding[]> {
         check.status === 'warning' && ['damage', 'standby', 'replication'].includes(check.id)
       // The lone standby of a Raft group becomes a group of one, and this operator has no machines to add.
       const needsMachines = site === 'b' && check.message.includes('no in-sync follower')
-      const isIntended = check.id === 'replica-log' && scene.ledger.has('early retention')
+      // A short retention was meant for a standby, and not for the master that it has become.
+      const isPromoted = scene.ledger.has('short standby') && check.target.includes('/0 ')
+      const isIntended =
+        check.id === 'replica-log' && scene.ledger.has('early retention') && !isPromoted
       if ((check.status !== 'problem' && !isAboutData) || needsMachines || isIntended) continue
       findings.push({ ...check, site, text: `${check.message}: ${check.hint}` })
       scene.trace.add('doctor', `${check.target} ${findings.at(-1)!.text}`)

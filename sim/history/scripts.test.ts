@@ -184,3 +184,12 @@ describe('a follower gets past a range that its leader has lost', () => {
     { seed: 15407, keepsMaster: false },
   )
 })
+
+describe("doctor's advice restores the messages that a promoted standby had deleted early", () => {
+  history(
+    'witness+standby',
+    'switched',
+    ['shorten the retention of a0 for a while', 'give b0 an empty volume'],
+    { seed: 15263 },
+  )
+})
