@@ -1,12 +1,12 @@
 // Tests of the chart's values that need helm, but no control plane.
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from 'node:assert/strict'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { mustRun } from '../harness/processes.ts'
+import { mustRun, temporaryFolder } from '../harness/processes.ts'
 import { chartFolder } from './release.ts'
 import {
   BACKUP,
@@ -306,4 +306,25 @@ test('several Raft groups prefer leaders on different nodes, and a second group 
     const texts = await rendered('groups=2', `broker.spreadLeaders=${value}`)
     doesNotMatch(texts.join(), /preferredLeaderId|pod-index/)
   }
+})
+
+test('an upgrade adds no preferred leader to Raft groups that were installed without one', async () => {
+  const chart = temporaryFolder('chart')
+  cpSync(chartFolder, chart, { recursive: true })
+  // `helm template` cannot look up objects, so this copy reads the installed one from a file.
+  const template = join(chart, 'templates/config.yaml')
+  const lookup = /lookup "v1" "ConfigMap" .+"-config"\)/
+  writeFileSync(
+    template,
+    readFileSync(template, 'utf8').replace(lookup, '.Files.Get "installed.json" | fromJson'),
+  )
+  const prefersAfter = async (...settings: string[]): Promise<boolean> => {
+    const installed = find(await render(settings), 'ConfigMap', '-config')
+    writeFileSync(join(chart, 'installed.json'), JSON.stringify(installed))
+    const upgraded = find(await render(['groups=2'], chart), 'ConfigMap', '-config')
+    return JSON.stringify(upgraded).includes('preferredLeaderId=n0')
+  }
+  equal(await prefersAfter('groups=2', 'broker.spreadLeaders=false'), false)
+  equal(await prefersAfter('groups=2'), true)
+  equal(await prefersAfter('groups=1'), true)
 })
