@@ -193,3 +193,17 @@ describe("doctor's advice restores the messages that a promoted standby had dele
     { seed: 15263 },
   )
 })
+
+describe('a former primary repairs its log only up to the switch', () => {
+  history(
+    'witness+standby',
+    'after a disaster',
+    [
+      'delete the middle log file of a0',
+      'start a0',
+      'delete commitlog of b0',
+      'switch to a with loss',
+    ],
+    { seed: 11 },
+  )
+})

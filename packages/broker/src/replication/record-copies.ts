@@ -82,6 +82,10 @@ export class RecordCopies {
 
   /** See FetchCopy. */
   readonly fetch: FetchCopy = async (offset, size, isUsable) => {
+    // From `ownFrom` on, the new primary has other records than this former one, which would not match the queues here.
+    const { ownFrom } = this.deps.siteFile.state
+    const sharedEnd = ownFrom < 0 ? Number.POSITIVE_INFINITY : ownFrom
+    if (offset >= sharedEnd) return null
     let from = Number.POSITIVE_INFINITY
     const isWanted = ({ body, fields }: Answer): boolean => {
       if (isUsable(body)) return true
@@ -92,7 +96,7 @@ export class RecordCopies {
       if (copyFrom !== null) from = Math.min(from, copyFrom + unusable)
       return false
     }
-    const request = { offset, isForCopy: true, copyEnd: offset + size }
+    const request = { offset, isForCopy: true, copyEnd: Math.min(offset + size, sharedEnd) }
     const timeoutMs = size > LARGE_BYTES ? LARGE_TIMEOUT_MS : TIMEOUT_MS
     const { copy, silent } = await this.askAll(request, timeoutMs, isWanted)
     // Readers wait for a replica that may have a copy until it responds, or until an operator gives the range up.
