@@ -378,7 +378,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 44,
     what: 'a damaged message is served',
     file: `${STORE}/read/record-check.ts`,
-    find: 'return this.checksumsHold(buffer, at, end, physicalOffset)',
+    find: 'if (isWhole) return true',
     replace: 'return true',
   },
   {

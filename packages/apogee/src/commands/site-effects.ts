@@ -18,6 +18,7 @@ const COMMANDS: Readonly<Record<Effect, readonly string[]>> = {
   none: [
     'cluster status',
     'cluster logs',
+    'cluster generate',
     'config check',
     'config explain',
     'tail',
@@ -39,6 +40,7 @@ const COMMANDS: Readonly<Record<Effect, readonly string[]>> = {
     'broker',
     'proxy',
     'console',
+    'embed',
     'cluster kill',
     'cluster pause',
     'cluster resume',

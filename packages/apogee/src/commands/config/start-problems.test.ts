@@ -25,7 +25,8 @@ const WITHOUT_NOTE = {
     haTransferFromLastFile httpPort httpHost consoleMode consoleHosts standbyOf`,
   'changes only timing or batching': `waitTimeMillsInSendQueue maxTransferCountOnMessageInMemory maxTransferBytesOnMessageInDisk minLiteTTl
     maxTransferCountOnMessageInDisk popCkStayBufferTime filterCacheMax scheduleInFlightMax transactionChecksPerRoundMax
-    drainLingerMillis haHousekeepingInterval haTakeBackTimeout haMetadataIntervalMs dLegerStopForwardMillis grpcClientExpiredMillis`,
+    drainLingerMillis haHousekeepingInterval haTakeBackTimeout haMetadataIntervalMs dLegerStopForwardMillis grpcClientExpiredMillis
+    requestWaitMaxMs`,
   'limits load, which a file does not show': `topicsMax queuesMax groupsMax parkedPullsMax parkedPullsPerConnectionMax
     filterExpressionSizeMax timerMessagesMax transactionsPendingMax offsetsMax registrationsPerConnectionMax connectionsMax
     connectionsPerAddressMax connectionMemoryMax kvConfigBytesMax brokersMax grpcMaxConcurrentCallsPerConnection`,
