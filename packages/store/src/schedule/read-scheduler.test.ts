@@ -180,3 +180,16 @@ test('the load reports slow syncs until they are fast again', () => {
   syncFor(2)
   deepEqual([reads.load.status().slowsWrites, reads.load.status().syncMs], [false, 2])
 })
+
+test('reading ahead resumes soon after an urgent read, but not after a sync that senders wait for', () => {
+  const { file, reads, sim } = setUp()
+  const mayReadAheadAfter = (ms: number): boolean => {
+    sim.runFor(ms)
+    reads.run(group('g'), () => {})
+    return reads.hasSpareRoom(group('g'))
+  }
+  reads.read({ ...group('tail'), isUrgent: true }, file, Buffer.alloc(100), 0, () => {})
+  deepEqual([10, 100].map(mayReadAheadAfter), [false, true])
+  reads.synced(1)
+  deepEqual([1000, 10_000].map(mayReadAheadAfter), [false, true])
+})

@@ -10,9 +10,10 @@ import { OPERATION_BYTES, WaitingTurns } from './waiting-turns.ts'
 /** A lane starts no turn while this much is in flight. A sync may have to wait for all of it at the device. */
 const READS_MAX = 48
 const BYTES_MAX = 512 << 10
-/** The limit of the background lane while no sender or urgent reader has waited for the disk for QUIET_MS. */
+/** The limit of the background lane while no sender or urgent reader has recently waited for the disk. */
 const QUIET_BYTES_MAX = 2 << 20
-const QUIET_MS = 10_000
+/** A single urgent read, as at the start of a consumer, must not slow a whole backlog. */
+const QUIET_AFTER_MS = { sync: 10_000, urgentRead: 50 }
 /** Background work always gets this much, or fifty operations a second. */
 const FLOOR_BYTES_PER_SECOND = 2 << 20
 /** Reads that are in flight for half of the time cannot delay the median sync. */
@@ -74,8 +75,8 @@ export class ReadScheduler {
   private lateTimer: Timer | null = null
   /** When the last background read ended. */
   private readEndMs = Number.NEGATIVE_INFINITY
-  /** When an urgent read, or a sync that senders wait for, last ended. */
-  private awaitedMs = Number.NEGATIVE_INFINITY
+  /** From this time on, the background lane may have QUIET_BYTES_MAX in flight. */
+  private quietMs = Number.NEGATIVE_INFINITY
 
   constructor({ coldReadShare, flushDiskType }: ReadSchedulerOptions, clock: Clock) {
     const slackMs = SLACK_MS[flushDiskType]
@@ -91,7 +92,7 @@ export class ReadScheduler {
   /** Must be called with the duration of each sync of the commit log. */
   readonly synced = (tookMs: number): void => {
     const nowMs = this.clock.monotonicMs()
-    if (this.sendersWait) this.awaitedMs = nowMs
+    if (this.sendersWait) this.quietMs = nowMs + QUIET_AFTER_MS.sync
     this.backoff.observe(tookMs, nowMs)
     this.load.noteSync(tookMs, nowMs)
   }
@@ -185,7 +186,7 @@ export class ReadScheduler {
       const busyMs = owner.isUrgent ? 0 : nowMs - Math.max(startMs, this.readEndMs)
       this.load.noteLatency(nowMs - startMs, busyMs, nowMs)
       if (owner.isUrgent) {
-        this.awaitedMs = nowMs
+        this.quietMs = Math.max(this.quietMs, nowMs + QUIET_AFTER_MS.urgentRead)
         end(error, bytesRead)
       } else {
         this.readEndMs = nowMs
@@ -233,7 +234,7 @@ export class ReadScheduler {
 
   private mayStart(lane: Lane, nowMs: number): boolean {
     if (lane === this.urgent) return !lane.isFull
-    lane.bytesMax = nowMs - this.awaitedMs >= QUIET_MS ? QUIET_BYTES_MAX : BYTES_MAX
+    lane.bytesMax = nowMs >= this.quietMs ? QUIET_BYTES_MAX : BYTES_MAX
     if (lane.isFull) return false
     if (this.isDraining) return true
     return this.backoff.waitMs(nowMs) === 0 && this.loop.isFree(nowMs)
