@@ -10,7 +10,8 @@ import {
   statSync,
   unlinkSync,
 } from 'node:fs'
-import { dirname } from 'node:path'
+import { dirname, win32 } from 'node:path'
+import { ApogeeError } from '@apogee/base'
 import { listedNames } from '../foreign-names.ts'
 import type {
   Disk,
@@ -143,6 +144,11 @@ export class NodeDisk implements Disk {
   }
 
   lock(path: string): DiskLock | null {
+    // A share may not enforce the lock, and two brokers would then write one store.
+    if (this.isWindows && win32.toNamespacedPath(path).startsWith('\\\\?\\UNC\\')) {
+      const text = `on Windows, a store on a network share is not supported (${path}): use a local drive`
+      throw new ApogeeError('STORE_PLATFORM_UNSUPPORTED', text)
+    }
     // Write the same four bytes as Apache's broker, durably: a later write is the sign that such a broker has run.
     const file = this.open(path, { create: true })
     try {

@@ -96,13 +96,16 @@ test('a store that Apache holds by an fcntl lock on the lock file is refused', a
   })
 })
 
-test('on Windows folders are not synced', async (t) => {
+test('on Windows folders are not synced, and a store on a network share is refused', async (t) => {
   await inFolder((folder) => {
     const { platform } = process
     t.after(() => Object.defineProperty(process, 'platform', { value: platform }))
     Object.defineProperty(process, 'platform', { value: 'win32' })
     const disk = new NodeDisk()
     equal(disk.isWindows, true)
+    throws(() => disk.lock('\\\\server\\share\\store\\lock'), {
+      code: 'STORE_PLATFORM_UNSUPPORTED',
+    })
     // Nothing is opened: Windows would answer EPERM.
     disk.syncDirectory(join(folder, 'missing'))
   })
