@@ -10,7 +10,7 @@ import { mustRun, runCommand, temporaryFolder } from '../harness/processes.ts'
 
 const timeoutMs = 900_000
 const SMOKE = join(rootFolder, 'e2e/archives/smoke.ts')
-const PASSED = /passed: server\s+passed: raftGroup\s+passed: embedded/
+const PASSED = /passed: server[\s\S]+passed: raftGroup[\s\S]+passed: embedded/
 
 const folder = temporaryFolder('archives')
 const built = join(folder, 'built')
