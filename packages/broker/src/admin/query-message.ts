@@ -35,7 +35,7 @@ import {
   waitingRecord,
 } from '../lag/waiting-messages.ts'
 import { readMessage } from '../redelivery/read-message.ts'
-import type { SiteFile } from '../replication/standby/site-state.ts'
+import { type SiteFile, sharedEndOf } from '../replication/standby/site-state.ts'
 import { realTopicOf } from '../rights/source-topics.ts'
 import { firstDenied, refusalOfStored } from '../rights/stored-rights.ts'
 
@@ -146,9 +146,7 @@ async function copyRange(
   if (from < 0 || to <= from) {
     return refuse(ResponseCode.SYSTEM_ERROR, `copyEnd ${to} must be above the offset ${from}`)
   }
-  // A former primary has other records than its replicas from `ownFrom` on.
-  const { ownFrom } = siteFile.state
-  const end = ownFrom < 0 ? to : Math.min(to, ownFrom)
+  const end = sharedEndOf(siteFile.state, to)
   try {
     const piece = await store.readPiece(from, end)
     const fields = encodeHeader(CopyRangeResponseHeader, {

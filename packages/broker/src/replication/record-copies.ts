@@ -21,7 +21,7 @@ import { isOfOtherReplicaSet } from '../peers/addressee.ts'
 import { query, queryMembers } from '../peers/queries.ts'
 import type { RaftMember } from './raft/raft-member.ts'
 import { type ReplicaState, UNNAMED } from './replica-state.ts'
-import type { SiteFile } from './standby/site-state.ts'
+import { type SiteFile, sharedEndOf } from './standby/site-state.ts'
 
 /** How long a reader waits for a copy, for each broker that may have one. */
 const TIMEOUT_MS = 2000
@@ -83,8 +83,7 @@ export class RecordCopies {
   /** See FetchCopy. */
   readonly fetch: FetchCopy = async (offset, size, isUsable) => {
     // From `ownFrom` on, the new primary has other records than this former one, which would not match the queues here.
-    const { ownFrom } = this.deps.siteFile.state
-    const sharedEnd = ownFrom < 0 ? Number.POSITIVE_INFINITY : ownFrom
+    const sharedEnd = sharedEndOf(this.deps.siteFile.state, Number.POSITIVE_INFINITY)
     if (offset >= sharedEnd) return null
     let from = Number.POSITIVE_INFINITY
     const isWanted = ({ body, fields }: Answer): boolean => {

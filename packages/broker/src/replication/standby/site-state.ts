@@ -89,6 +89,11 @@ export function isFollowedSite(value: unknown): value is FollowedSite {
   return Object.values(value.settings).every((one) => typeof one === 'string')
 }
 
+/** Limits `end` to the log that both sites have. A former primary has its own records from `ownFrom` on. */
+export function sharedEndOf({ ownFrom }: Pick<SiteState, 'ownFrom'>, end: number): number {
+  return ownFrom < 0 ? end : Math.min(end, ownFrom)
+}
+
 /** Whether two lists in the form of namesrvAddr have a NameServer in common. */
 export function isSameList(left: string, right: string): boolean {
   return nameServers(left).some((one) => nameServers(right).includes(one))
