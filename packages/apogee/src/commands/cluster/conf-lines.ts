@@ -27,12 +27,17 @@ export function layoutLines(
     'brokerClusterName = DefaultCluster',
     `brokerName = ${brokerName}`,
     ...role,
-    `# Also used: ${port - 2} for the VIP channel, and ports for replication, gRPC clients and metrics.`,
+    `# Also used: ${vipPortOf(node)} for the VIP channel, and ports for replication, gRPC clients and metrics.`,
     `listenPort = ${port}`,
     `haListenPort = ${replicationPortOf(node, hasStandby)}`,
     `grpcServerPort = ${port + GRPC_OFFSET}`,
     `httpPort = ${node.httpPort}`,
   ]
+}
+
+/** Java clients up to 4.4 send to this port by default. */
+export function vipPortOf({ port }: PlannedBroker): number {
+  return port - 2
 }
 
 export function raftPortOf({ port }: PlannedBroker): number {

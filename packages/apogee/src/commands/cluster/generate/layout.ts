@@ -12,7 +12,7 @@ import {
   USUAL_BROKER_PORT,
   USUAL_NAMESRV_PORT,
 } from '../cluster-plan.ts'
-import { raftPortOf, replicationPortOf } from '../conf-lines.ts'
+import { raftPortOf, replicationPortOf, vipPortOf } from '../conf-lines.ts'
 import { invalid, isLoopback } from './hosts.ts'
 import { type Options, shapeOf } from './options.ts'
 import type { Placement, Site } from './placement.ts'
@@ -22,8 +22,6 @@ const NAMESRV_HTTP_PORT = 9877
 const PROXY_HTTP_PORT = 8083
 /** The default dLegerClientPort, relative to the main port. */
 const CLIENT_OFFSET = 4
-/** Java clients up to 4.4 send to this port by default. */
-const VIP_CHANNEL_OFFSET = -2
 
 export interface Broker {
   readonly broker: PlannedBroker
@@ -136,7 +134,7 @@ export function portsOf(layout: Layout, machine: Machine): [PortUse, number][] {
     if (isRaft) ports.push(['replication', raftPortOf(broker)])
     if (broker.isWitness) continue
     ports.push(['broker', broker.port], ['grpc', broker.port + GRPC_OFFSET])
-    ports.push(['broker', broker.port + VIP_CHANNEL_OFFSET])
+    ports.push(['broker', vipPortOf(broker)])
     if (virtualAddress !== null) ports.push(['virtual', clientPortOf(broker)])
     if (hasStandby || (!isRaft && layout.shape.slaves > 0)) {
       ports.push(['replication', replicationPortOf(broker, hasStandby)])
