@@ -207,3 +207,17 @@ describe('a former primary repairs its log only up to the switch', () => {
     { seed: 11 },
   )
 })
+
+describe('the .bak file does not restore offsets from before a truncation', () => {
+  history(
+    'single+standby',
+    'after a disaster',
+    [
+      'start a0',
+      'stop all',
+      'zero config/consumerOffset.json of a0',
+      'roll b0 back to its snapshot',
+    ],
+    { seed: 16009, keepsMaster: false },
+  )
+})

@@ -121,3 +121,22 @@ test('the topics of each group follow commits, removals and replacements', () =>
   offsets.replaceAll([{ topic: 'v', group: 'd', offsets: [[0, 1]] }], null)
   deepEqual(index(), ['d: v'])
 })
+
+test('takeRewind reports each lowered or removed offset once, and no raised one', () => {
+  const merge = (offsets: ConsumerOffsetManager, offset: number): void =>
+    offsets.merge([{ topic: 't', group: 'g', offsets: [[0, offset]] }])
+  const changes: [change: (offsets: ConsumerOffsetManager) => unknown, isRewind: boolean][] = [
+    [(offsets) => offsets.commitOffset('g', 't', 0, 6), false],
+    [(offsets) => merge(offsets, 6), false],
+    [(offsets) => offsets.commitOffset('g', 't', 0, 4), true],
+    [(offsets) => merge(offsets, 4), true],
+    [(offsets) => offsets.removeOffset('g'), true],
+    [(offsets) => offsets.replaceAll([], null), true],
+  ]
+  for (const [change, isRewind] of changes) {
+    const offsets = manager()
+    offsets.commitOffset('g', 't', 0, 5)
+    change(offsets)
+    deepEqual([offsets.takeRewind(), offsets.takeRewind()], [isRewind, false], String(change))
+  }
+})

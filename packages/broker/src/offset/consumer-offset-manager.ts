@@ -111,6 +111,7 @@ export class ConsumerOffsetManager {
   private readonly reset = new GroupTable<QueueOffsets>()
   private count = 0
   private changes = 0
+  private isRewound = false
   private readonly createdMs: number
 
   constructor(config: BrokerConfig, deps: { clock: Clock; log: Logger }) {
@@ -153,6 +154,7 @@ export class ConsumerOffsetManager {
     if (this.isForwardOnly && asked <= before) return true
     const offset = this.bounded(topic, queueId, asked, before)
     if (offset < before) {
+      this.isRewound = true
       this.log.warn(
         { event: 'offset_goes_back', topic, group, queueId, from: before, to: offset },
         'A consumer group committed a lower offset than before, and may receive messages again',
@@ -168,6 +170,13 @@ export class ConsumerOffsetManager {
     }
     this.onCommit?.(group, topic, queueId, offset, before)
     return true
+  }
+
+  /** Returns whether an offset may have been lowered or removed since the last call. */
+  takeRewind(): boolean {
+    const { isRewound } = this
+    this.isRewound = false
+    return isRewound
   }
 
   /** Bounds all offsets from now on. Called when a master starts. */
@@ -350,6 +359,7 @@ export class ConsumerOffsetManager {
     this.committed.clear()
     this.topicsByGroup.clear()
     this.count = 0
+    this.isRewound = true
     this.load(entries, version)
     this.changes++
     this.onChange()
@@ -370,6 +380,7 @@ export class ConsumerOffsetManager {
       isChanged ||= known === undefined
       for (const [queueId, offset] of offsets) {
         isChanged ||= table.get(queueId) !== offset
+        this.isRewound ||= table.get(queueId) > offset
         if (table.set(queueId, offset)) this.count++
       }
     }
@@ -420,6 +431,7 @@ export class ConsumerOffsetManager {
     }
     if (beyond.length === 0) return
     for (const { queueId, to } of beyond) offsets.set(queueId, to)
+    this.isRewound = true
     this.changed()
     this.log.warn(
       { event: 'offsets_truncated', group, topic, queues: beyond },
@@ -439,6 +451,7 @@ export class ConsumerOffsetManager {
     const offsets = find(this.committed, topic, group)
     if (offsets === undefined) return
     this.count -= offsets.size
+    this.isRewound = true
     this.unfitted.delete(offsets)
     remove(this.committed, topic, group)
     const topics = this.topicsByGroup.get(group)!

@@ -4,6 +4,7 @@ import type { ConfigFile, ConfigText } from '@apogee/store'
 import type { PersistedTable } from './tables.ts'
 
 type Saved = (error: DiskError | null) => void
+type File = Pick<ConfigFile, 'load' | 'save' | 'saveWithCopy'>
 
 /**
  * Calls `done` when the current state of a table may be written to disk, which is when the messages to which it refers are
@@ -29,12 +30,14 @@ export class TableFile {
   /** Writes the text to a second file once the first has it. A failure counts as a failed save. */
   saveCopy: (text: ConfigText, done: Saved) => void = (_text, done) => done(null)
   private readonly table: PersistedTable
-  private readonly file: Pick<ConfigFile, 'load' | 'save'>
+  private readonly file: File
   private readonly delayMs: () => number
   private readonly clock: Clock
   private readonly log: Logger
   private readonly ready: Ready
   private dirty = false
+  /** Whether the .bak file must be replaced too. See `PersistedTable.takeRewind`. */
+  private isBackupAhead = false
   private saving = false
   /** Whether `flush` waits for the next save, which then begins without a rest. */
   private isFlushing = false
@@ -49,7 +52,7 @@ export class TableFile {
 
   constructor(
     table: PersistedTable,
-    file: Pick<ConfigFile, 'load' | 'save'>,
+    file: File,
     delayMs: () => number,
     deps: { clock: Clock; log: Logger; ready?: Ready },
   ) {
@@ -130,6 +133,7 @@ export class TableFile {
     }
     this.saving = true
     this.dirty = false
+    if (this.table.takeRewind?.() === true) this.isBackupAhead = true
     this.startedMs = this.clock.monotonicMs()
     const steps = this.table.encodeInSteps?.()
     if (steps === undefined) this.write(this.table.encode())
@@ -142,9 +146,14 @@ export class TableFile {
    */
   private write(text: ConfigText): void {
     const done: Saved = (error) => this.written(text, error)
+    const saved: Saved = (error) => {
+      if (error !== null) return done(error)
+      this.isBackupAhead = false
+      this.saveCopy(text, done)
+    }
     this.ready((isReady) => {
-      if (isReady)
-        this.file.save(text, (error) => (error ? done(error) : this.saveCopy(text, done)))
+      if (isReady && this.isBackupAhead) this.file.saveWithCopy(text, saved)
+      else if (isReady) this.file.save(text, saved)
       else {
         const reason =
           'the commit log could not be synced or committed up to the state of this table'

@@ -154,9 +154,16 @@ class FakeFile {
       done(error)
     })
   }
+
+  saveWithCopy(text: string, done: (error: DiskError | null) => void): void {
+    this.save(`${text} with copy`, done)
+  }
 }
 
-function tableFile(delayMs: number): {
+function tableFile(
+  delayMs: number,
+  takeRewind = (): boolean => false,
+): {
   clock: ManualClock
   file: FakeFile
   table: TableFile
@@ -164,7 +171,12 @@ function tableFile(delayMs: number): {
 } {
   const clock = new ManualClock()
   let text = ''
-  const persisted: PersistedTable = { name: 'x', encode: () => text, decode: () => undefined }
+  const persisted: PersistedTable = {
+    name: 'x',
+    encode: () => text,
+    decode: () => undefined,
+    takeRewind,
+  }
   const file = new FakeFile(clock)
   const table = new TableFile(persisted, file, () => delayMs, { clock, log: silentLogger })
   const set = (value: string): void => {
@@ -184,6 +196,21 @@ test('changes are written after the delay, those during a save once more, and id
   clock.advance(5000)
   deepEqual(file.saved, ['b', 'd'])
   equal(clock.timers, 0)
+})
+
+test('the first successful save after a rewind replaces the .bak file too', () => {
+  const rewinds = [false, true, false, false]
+  const { clock, file, set } = tableFile(0, () => rewinds.shift()!)
+  set('a')
+  clock.advance(100)
+  file.error = Object.assign(new Error('full'), { code: 'ENOSPC' }) as DiskError
+  set('b')
+  clock.advance(100)
+  file.error = null
+  clock.advance(5000)
+  set('c')
+  clock.advance(100)
+  deepEqual(file.saved, ['a', 'b with copy', 'c'])
 })
 
 test('a flush waits for what is under way and for what changed meanwhile', async () => {

@@ -34,6 +34,11 @@ export interface PersistedTable {
   readonly encodeInSteps?: TableText['encodeInSteps']
   /** Loads the table from the text of the file. Throws the error of `decodeBody` when the file is damaged. */
   decode(text: string): void
+  /**
+   * Returns whether the table's progress may have moved back since the last call. The next save then replaces the .bak file
+   * too, because a broker that fell back to the earlier progress would skip messages.
+   */
+  readonly takeRewind?: () => boolean
 }
 
 /** config/topics.json. */
@@ -94,6 +99,7 @@ export function groupTable(groups: SubscriptionGroupManager): PersistedTable {
 export function offsetTable(offsets: ConsumerOffsetManager): PersistedTable {
   return {
     name: 'consumerOffset',
+    takeRewind: () => offsets.takeRewind(),
     ...piecewiseText((emit) => {
       offsets.onSave?.()
       const empty = { offsetTable: new Map(), dataVersion: offsets.dataVersion }
@@ -139,6 +145,7 @@ export function offsetEntries(
 export function delayTable(schedule: ScheduleMessageService): PersistedTable {
   return {
     name: 'delayOffset',
+    takeRewind: () => true,
     encode: () => encodeTable(DelayOffsetSerializeWrapper, delayWrapper(schedule)),
     decode: (text) => {
       const wrapper = decodeTable(DelayOffsetSerializeWrapper, text)
@@ -156,6 +163,7 @@ export function delayWrapper(schedule: ScheduleMessageService): DelayOffsetSeria
 export function timerTable({ progress }: TimerMessageService): PersistedTable {
   return {
     name: 'timerProgress',
+    takeRewind: () => true,
     encode: () => progress.text,
     decode: (text) => progress.load(text),
   }

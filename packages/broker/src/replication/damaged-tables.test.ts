@@ -75,6 +75,10 @@ for (const table of ['topics', 'subscriptionGroup', 'consumerOffset']) {
       await cluster.deleteTopic(master, 'old')
       await slave.start()
       await cluster.pass(12_000)
+      // After one more save, the .bak file cannot restore the current offsets.
+      master.services.groups.find('other')
+      await cluster.commit(master, 'other', 'orders', 1)
+      await cluster.pass(12_000)
       await pair[role].stop()
       HARMS.reverted(pair[role], `${ROOT}/config/${table}.json`, before)
       const dropped: string[] = []

@@ -53,6 +53,17 @@ test('the same text is not written again', () => {
   equal(textOf(world, `${PATH}.bak`), '{"a":1}')
 })
 
+test('saveWithCopy replaces the .bak file, also when the text is unchanged', () => {
+  const world = makeWorld(2)
+  const file = open(world)
+  save(world, file, '{"a":1}')
+  save(world, file, '{"a":2}')
+  for (const text of ['{"a":2}', '{"a":3}']) {
+    const error = wait<Error | null>(world, (done) => file.saveWithCopy(text, done))
+    deepEqual([error, textOf(world, PATH), textOf(world, `${PATH}.bak`)], [null, text, text])
+  }
+})
+
 test('saves that come while one is under way become one', () => {
   const world = makeWorld(3)
   const file = open(world)

@@ -185,6 +185,15 @@ export class ConfigFile {
     else this.writeNew(text)
   }
 
+  /** Like `save`, and replaces the copy too. It saves twice, so that a crash leaves only the states of an ordinary save. */
+  saveWithCopy(text: ConfigText, done: Done): void {
+    this.save(text, (error) => {
+      if (error !== null) return done(error)
+      this.current = null
+      this.save(text, done)
+    })
+  }
+
   /** Calls `done` once no save is under way or waiting. */
   close(done: () => void): void {
     if (!this.saving) this.clock.soon(done)
