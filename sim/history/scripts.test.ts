@@ -221,3 +221,17 @@ describe('the .bak file does not restore offsets from before a truncation', () =
     { seed: 16009, keepsMaster: false },
   )
 })
+
+describe('the only member of a Raft group keeps leading while it repairs its log', () => {
+  history(
+    'raft+standby',
+    'after a disaster',
+    [
+      'restart all',
+      'flip a bit in the last message of b0',
+      'misdirect a write to the middle message of b0',
+      'kill b0',
+    ],
+    { seed: 16245 },
+  )
+})

@@ -21,6 +21,7 @@ const READ_AGAIN_MS = 2000
 const DEFER_MS = 2000
 
 type JudgedLog = Pick<RaftLog, 'isShortOfRoom' | 'isStuck' | 'lacksRecords' | 'replication'>
+type JudgedGroup = RaftGroupView & { readonly members: { readonly voters: readonly string[] } }
 
 /** Whether a node may lead its group, as far as its log and its disk are concerned. */
 export class LeaderFitness {
@@ -75,7 +76,7 @@ export class LeaderFitness {
   }
 
   /** Returns why another node must lead; null: this one may. Must be called whenever the log moves, and at each tick. */
-  problem(nowMs: number, group: RaftGroupView, isIrreplaceable: boolean): string | null {
+  problem(nowMs: number, group: JudgedGroup, isIrreplaceable: boolean): string | null {
     const { replication } = this.log
     const { appended, stored } = replication
     this.slowDisk.sample(nowMs, replication, group)
@@ -99,7 +100,8 @@ export class LeaderFitness {
     // A nearly full leader stays fit, because it still serves consumers. It hands over when a follower has room.
     const isShort = this.log.isShortOfRoom || probed === DISK_FULL
     if (isShort && this.mayDefer(nowMs, group)) return 'the disk of this member is nearly full'
-    const leavesToOthers = this.log.lacksRecords && nowMs <= this.startedMs + REPAIR_MS
+    const hasOthers = group.members.voters.length > 1
+    const leavesToOthers = hasOthers && this.log.lacksRecords && nowMs <= this.startedMs + REPAIR_MS
     return leavesToOthers
       ? 'the commit log of this member has damaged records that await repair'
       : null
