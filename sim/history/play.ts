@@ -8,8 +8,8 @@ import { checkSites } from './site-oracle.ts'
 import { stepsOf } from './steps.ts'
 import { mount } from './store-steps.ts'
 
-/** The operator follows advice, or waits, at most this often. */
-const ADVICE_ROUNDS = 24
+/** The operator follows advice, or waits, at most this often. That outlasts the longest pause between two repairs. */
+const ADVICE_ROUNDS = 60
 
 /** The texts of the steps that are possible now. */
 export function possibleSteps(history: History): string[] {

@@ -235,3 +235,12 @@ describe('the only member of a Raft group keeps leading while it repairs its log
     { seed: 16245 },
   )
 })
+
+describe('standby resend reports the records that a former primary lost after the switch', () => {
+  history(
+    'witness+standby',
+    'after a disaster',
+    ['delete the middle log file of a0', 'delete the middle log file of a1'],
+    { seed: 16619, keepsMaster: false },
+  )
+})

@@ -84,7 +84,8 @@ export class RecordCopies {
   readonly fetch: FetchCopy = async (offset, size, isUsable) => {
     // From `ownFrom` on, the new primary has other records than this former one, which would not match the queues here.
     const sharedEnd = sharedEndOf(this.deps.siteFile.state, Number.POSITIVE_INFINITY)
-    if (offset >= sharedEnd) return null
+    // Without an offset in the answer, the store could take the missing records for the padding of their file.
+    if (offset >= sharedEnd) return { from: offset + size, isFinal: true }
     let from = Number.POSITIVE_INFINITY
     const isWanted = ({ body, fields }: Answer): boolean => {
       if (isUsable(body)) return true
