@@ -244,3 +244,12 @@ describe('standby resend reports the records that a former primary lost after th
     { seed: 16619, keepsMaster: false },
   )
 })
+
+describe('a primary without its site.json names the latest switch to its slave', () => {
+  history(
+    'async+standby',
+    'alone',
+    ['switch to b', 'switch to a with loss', 'delete config of a0'],
+    { seed: 17729 },
+  )
+})

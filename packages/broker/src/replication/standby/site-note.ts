@@ -132,8 +132,10 @@ export function changeFor(
   if (!isSameSite && note.role === 'standby') {
     const isNew = own.role === 'primary' && note.site !== '' && !own.otherSites.includes(note.site)
     if (!isNew) return null
-    const epoch = note.previousEpoch > own.epoch ? { epoch: note.previousEpoch } : {}
-    return { ...epoch, otherSites: withSites(own.otherSites, note.site) }
+    // A primary that has lost its site.json must name the latest switch to the brokers of its site that have missed it.
+    const { before, epoch, forkAt, previousEpoch } = note
+    const latest = previousEpoch > own.epoch ? { before, epoch, forkAt, previousEpoch } : {}
+    return { ...latest, otherSites: withSites(own.otherSites, note.site) }
   }
   if (note.epoch <= own.epoch) return null
   const { before, epoch, forkAt, previousEpoch } = note
