@@ -253,3 +253,17 @@ describe('a primary without its site.json names the latest switch to its slave',
     { seed: 17729 },
   )
 })
+
+describe('a master starts while the reads of its system queues hang', () => {
+  history(
+    'async',
+    'degraded',
+    [
+      'restart a0, and consume while reads of its consumequeue hang',
+      'consume',
+      'cut the links of a1',
+      'zero config/topics.json of a0',
+    ],
+    { seed: 17788, keepsMaster: false },
+  )
+})

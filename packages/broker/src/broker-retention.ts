@@ -43,7 +43,11 @@ export function withRetention(
           new FullDiskTransfer({ ...deps, member: raft }),
           new CommitWatch(config, { ...deps, node: raft.node }),
         ]
-  const masterServices = new MasterServices([...services, ...ofLeader], deps.clock)
+  const masterServices = new MasterServices(
+    [...services, ...ofLeader],
+    deps.clock,
+    store.reads.hung,
+  )
   const logUsers = new LogUsers(config, {
     ...deps,
     masterServices,

@@ -1,5 +1,5 @@
 import type { Clock } from '@apogee/env'
-import type { LogUser } from '@apogee/store'
+import type { LogUser, MessageStore } from '@apogee/store'
 import type { CopyGate } from '../redelivery/copy-gate.ts'
 
 /** The longest wait for copies in flight. Those that are not confirmed by then may be repeated. */
@@ -27,17 +27,21 @@ export interface MasterService {
   stop(): void | Promise<void>
 }
 
+type HungReads = Pick<MessageStore['reads']['hung'], 'waitFor'>
+
 /** Starts and ends all services that only a master runs, in the order of their list. */
 export class MasterServices {
   private readonly services: readonly MasterService[]
   private readonly gates: readonly CopyGate[]
   private readonly clock: Clock
+  private readonly hung: HungReads
   private pausedSinceMs = 0
   private pausedUntilMs = 0
   private isMaster = false
   private isSuspended = false
 
-  constructor(services: readonly MasterService[], clock: Clock) {
+  constructor(services: readonly MasterService[], clock: Clock, hung: HungReads) {
+    this.hung = hung
     this.services = services
     this.gates = services.flatMap(({ gate }) => gate ?? [])
     this.clock = clock
@@ -60,7 +64,10 @@ export class MasterServices {
     this.isMaster = true
     if (this.isSuspended) return
     this.pauseUntil(0)
-    for (const service of this.services) service.start()
+    // A service that has started halfway cannot start again.
+    this.hung.waitFor(() => {
+      for (const service of this.services) service.start()
+    })
   }
 
   /** Returns the references of the first service that still needs the log below `end`; see LogUser.release. */

@@ -79,6 +79,17 @@ export class HungReads {
     }
   }
 
+  /** Runs a task that cannot be repeated later. Its synchronous reads block the event loop for as long as they hang. */
+  waitFor<T>(task: () => T): T {
+    const { isServing } = this
+    this.isServing = false
+    try {
+      return task()
+    } finally {
+      this.isServing = isServing
+    }
+  }
+
   /** Runs `task` within a second. It paces the clients that ask for a hung place again. */
   pause(task: () => void): void {
     this.paused.push(task)

@@ -74,6 +74,7 @@ export class FenceLog implements QueueWatcher {
   /** Changes when this broker stops being the master. */
   private term = 0
   private isClosed = false
+  private hasReadFailed = false
 
   constructor(deps: FenceLogDeps) {
     this.deps = deps
@@ -84,13 +85,15 @@ export class FenceLog implements QueueWatcher {
   async catchUp(): Promise<void> {
     while (this.reading !== null) await this.reading
     if (this.isClosed) return
+    this.hasReadFailed = false
     this.reading = this.read()
-      .catch((err: unknown) =>
+      .catch((err: unknown) => {
+        this.hasReadFailed = true
         this.deps.log.error(
           { event: 'fence_queue_read_failed', err },
           'The queue that records offset resets and deletions could not be read; it is read again at its next change',
-        ),
-      )
+        )
+      })
       .finally(() => (this.reading = null))
     await this.reading
   }
@@ -116,7 +119,8 @@ export class FenceLog implements QueueWatcher {
     const { progress, unapplied } = this
     this.recent = []
     // The progress is beyond the queue when this broker's log begins behind all fences.
-    if (unapplied.length > 0 || progress > this.next) this.commit(this.next)
+    const isBeyond = progress > this.next && !this.hasReadFailed
+    if (unapplied.length > 0 || isBeyond) this.commit(this.next)
     return unapplied
   }
 
@@ -231,7 +235,7 @@ export class FenceLog implements QueueWatcher {
   /** The store replaces a queue that it has emptied, and the new one may begin at a lower offset. */
   private watch(): void {
     const { longPolling, store } = this.deps
-    const queue = store.consumeQueue(TOPIC, 0)
+    const queue = store.reads.hung.waitFor(() => store.consumeQueue(TOPIC, 0))
     if (queue.maxOffset < this.next) this.next = 0
     if (queue === this.queue) return
     if (this.queue !== null) longPolling.unwatch(this.queue, this)
