@@ -267,3 +267,16 @@ describe('a master starts while the reads of its system queues hang', () => {
     { seed: 17788, keepsMaster: false },
   )
 })
+
+describe('a group is rewound when an intact copy replaces a damaged log file', () => {
+  history(
+    'single',
+    'filled',
+    [
+      'misdirect a write to the middle message of a0',
+      'consume',
+      'put back the older commitlog of a0',
+    ],
+    { seed: 18204 },
+  )
+})

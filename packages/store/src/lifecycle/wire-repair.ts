@@ -30,10 +30,9 @@ export function wireRepairQueue(
   const newScan = (): LogScan =>
     new LogScan({ files, holds: checked.holds, turns: { reads, owner: ReadFor.repair } })
   const end = (): number => Math.min(commitLog.dispatched, commitLog.written)
-  const { clock, disk, log } = deps
   const written = (): number => commitLog.written
-  const others = { clock, log, checked, damage, files, queues, newScan, end, written, repaired }
-  return new RepairQueue(missing, ofFiles, { ...parts, ...others, disk, root: options.root })
+  const others = { checked, damage, files, queues, newScan, end, written, repaired }
+  return new RepairQueue(missing, ofFiles, { ...deps, ...parts, ...others, root: options.root })
 }
 
 interface FileCheckParts {

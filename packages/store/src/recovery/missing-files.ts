@@ -7,7 +7,7 @@ export const TEMPORARY_PREFIX = 'restoring-'
 export interface LossDeps {
   disk: Disk
   log: StoreLogger
-  /** Called with the log ranges of missing or outdated files, before any reader skips them. Must not throw. */
+  /** Called with the log ranges that are missing, outdated or damaged, before any reader skips them. Must not throw. */
   beforeLoss?: (ranges: readonly { from: number; to: number }[]) => void
 }
 

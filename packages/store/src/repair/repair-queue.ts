@@ -2,6 +2,7 @@ import { assert } from '@apogee/base'
 import { diskErrorKind, sleep, type Timer, within } from '@apogee/env'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { FailedRead, QueuePosition } from '../read/damage-sink.ts'
+import type { LossDeps } from '../recovery/missing-files.ts'
 import { type LostMessagesDeps, nameLostMessages } from './lost-messages.ts'
 import { type FetchCopy, findPiece, type LogPiece, NO_BYTES } from './range-copies.ts'
 import { RangeRepair, type RangeRepairDeps } from './range-repair.ts'
@@ -22,7 +23,7 @@ const REPAIRS_MAX = 3
 /** Records and queue entries that are remembered. When there are more, all are forgotten. */
 const REMEMBERED_MAX = 10_000
 
-interface RepairQueueDeps extends RangeRepairDeps, LostMessagesDeps {
+interface RepairQueueDeps extends RangeRepairDeps, LostMessagesDeps, Pick<LossDeps, 'beforeLoss'> {
   written: () => number
   /** The end of the records that are on disk and dispatched. */
   end: () => number
@@ -230,6 +231,7 @@ export class RepairQueue {
 
   private async announce(damage: LogDamage, read: FailedRead | undefined): Promise<void> {
     const { file, from, to } = damage
+    this.deps.beforeLoss?.([{ from, to }])
     this.deps.log.error(
       { event: 'log_range_lost', file, from, to },
       'No intact copy of a damaged range of the commit log is available; consumers skip its messages',
