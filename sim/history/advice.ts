@@ -297,6 +297,11 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
     // Nobody knows yet whether the primary's copy of the rest is intact.
     (history, finding) => history.byOperator(() => startEmpty(history, finding)),
   ],
+  [
+    /stop n(\d), move its store aside, and start it with an empty one/,
+    (history, { site }, [, id]) =>
+      startEmpty(history, { target: history.scene.server(`${site}${id}`).node.address }),
+  ],
   [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
 ]
 

@@ -280,3 +280,26 @@ describe('a group is rewound when an intact copy replaces a damaged log file', (
     { seed: 18204 },
   )
 })
+
+describe('a restored backup beside an older member is reported as a divergence', () => {
+  history(
+    'raft',
+    'degraded',
+    ['restore the backup on a2', 'roll a0 back to its snapshot', 'restore the backup on a1'],
+    { seed: 18284 },
+  )
+})
+
+describe('a member that has more than an accepted loss is replaced', () => {
+  history(
+    'witness',
+    'degraded',
+    [
+      'roll a2 back to its snapshot',
+      'unmount the log of a1',
+      'unmount the log of a0',
+      'mount the log of a1',
+    ],
+    { seed: 18814, keepsMaster: false },
+  )
+})

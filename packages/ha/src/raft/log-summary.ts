@@ -114,7 +114,9 @@ export interface Agreement {
  * logs: its term is above all terms of the group, so that its broker would win every election.
  */
 export function areDiverged(a: LogSummary, b: LogSummary, { atEnd, atFork }: Agreement): boolean {
-  if (atEnd === true || isEmpty(a) || isEmpty(b)) return false
+  if (isEmpty(a) || isEmpty(b)) return false
+  if (blocksElection(a, b) || blocksElection(b, a)) return true
+  if (atEnd === true) return false
   const fork = forkOf(a, b)
   if (fork === null) return timesAlone(lastTermOf(a.terms)) !== timesAlone(lastTermOf(b.terms))
   if (fork >= Math.min(a.end, b.end)) {
@@ -123,6 +125,14 @@ export function areDiverged(a: LogSummary, b: LogSummary, { atEnd, atFork }: Agr
     return atEnd === false || (isApart(shorter) && hasPartAlone(shorter))
   }
   return atFork === false || a.kept > fork || b.kept > fork
+}
+
+/**
+ * Whether neither broker can lead, as with a restored backup beside an older copy of a member. The longer log has messages
+ * that must not be cut off, but its broker gets no vote from the other one, which has a later term.
+ */
+function blocksElection(longer: LogSummary, shorter: LogSummary): boolean {
+  return longer.kept > shorter.end && lastTermOf(shorter.terms) > lastTermOf(longer.terms)
 }
 
 export function isEmpty({ end, min }: LogSummary): boolean {

@@ -92,7 +92,14 @@ export class RaftProblems {
   }
 
   private get wait(): Refusal | null {
-    return this.doubt ?? this.deps.tables?.problem ?? null
+    return this.conflict ?? this.doubt ?? this.deps.tables?.problem ?? null
+  }
+
+  private get conflict(): Refusal | null {
+    const { id } = this
+    if (!this.deps.core.refusesLeader) return null
+    const message = `${id} has committed messages that the leader lacks, and does not follow it. If this persists, stop ${id}, move its store aside, and start it with an empty one`
+    return { code: 'RAFT_LEADER_REFUSED', message }
   }
 
   /** Why this node, which is doubtful, has no leader; null when it has one, or is not doubtful. */

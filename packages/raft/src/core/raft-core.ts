@@ -479,6 +479,11 @@ export class RaftCore {
     state.send(from, answer)
   }
 
+  /** Whether the leader of this term lacks records that are committed here. */
+  get refusesLeader(): boolean {
+    return this.refusedTerm === this.state.term
+  }
+
   /**
    * Does not answer a leader that would replace committed records, so that another node is elected. Its clients would lose
    * messages otherwise.
