@@ -105,15 +105,13 @@ function replication(name: 'runInMemory' | 'runWithStores'): Simulator {
 }
 
 async function history(job: Job, onLine?: OnLine): Promise<Result> {
-  const { drawPlan, scriptOf } = await import('./history/plan.ts')
+  const { drawPlan, scriptOf, withOnly } = await import('./history/plan.ts')
   const { runPlan } = await import('./history/run.ts')
-  const whole = job.script ?? drawPlan(job.seed)
-  const plan = {
-    ...whole,
-    steps: whole.steps.filter((_, index) => job.only?.includes(index) ?? true),
-  }
+  const plan = withOnly(job.script ?? drawPlan(job.seed), job.only)
   await new Promise(setImmediate)
   const outcome = await runPlan(plan, onLine, job.knownStates)
+  // An unhandled rejection must end the process now, and not during the next job.
+  await new Promise(setImmediate)
   return { ...outcome, settings: scriptOf(plan), parts: plan.steps }
 }
 

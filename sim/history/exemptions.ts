@@ -9,6 +9,8 @@ export interface Violation {
   readonly consumer?: ConsumerKind
   /** Whether the skipped messages had no copy for a while. */
   readonly wereLost?: boolean
+  /** Whether the consumer has received messages of which no copy is left. */
+  readonly hasReadDestroyed?: boolean
 }
 
 interface Exemption {
@@ -81,6 +83,15 @@ const EXEMPTIONS: readonly Exemption[] = [
       'A running consumer has passed lost messages, which a restored store has again. That store has no record of the loss.',
     applies: ({ ledger }, { consumer, wereLost }) =>
       wereLost === true && consumer !== 'restarted' && ledger.has('rollback'),
+  },
+  {
+    allows: 'a consumer has skipped messages',
+    reason:
+      'A running consumer has read from a restored store, which was replaced again before any other server saw its messages.',
+    applies: ({ brokers }, { consumer, hasReadDestroyed }) =>
+      hasReadDestroyed === true &&
+      consumer !== 'restarted' &&
+      brokers.some(({ rollbacks }) => rollbacks > 1),
   },
   {
     allows: 'a pending repair is reported',

@@ -6,6 +6,7 @@ import { Pool } from '../pool.ts'
 import { simulate } from '../simulators.ts'
 import { allStarts, enumerate, type Start, sample } from './explore.ts'
 import { LAYOUTS, preparedStates } from './layouts.ts'
+import { drawPlan, scriptOf, withOnly } from './plan.ts'
 import { stepsOf } from './steps.ts'
 
 const USAGE = `npm run histories -- [LAYOUT [STATE [STEP...]]] [options]
@@ -41,9 +42,11 @@ const startedMs = performance.now()
 const seconds = (): string => `${Math.round((performance.now() - startedMs) / 1000)} s`
 let failures = 0
 
-function report({ breach, settings }: Failure): void {
+function report({ breach, only, script, seed, settings }: Failure): void {
   failures++
-  console.log(`FAILED after ${seconds()}: ${breach}\n  ${settings}`)
+  // A process that has crashed cannot describe its history.
+  const replayed = settings || scriptOf(withOnly(script ?? drawPlan(seed), only))
+  console.log(`FAILED after ${seconds()}: ${breach}\n  ${replayed}`)
 }
 
 function numberOf(option: 'depth' | 'jobs' | 'minutes' | 'seed'): number | undefined {

@@ -118,8 +118,15 @@ export class Oracle {
       ({ name }) => served.has(name) && !received.has(name),
     )
     const wereLost = skipped.every(({ name }) => this.onceDestroyed.has(name))
+    const hasReadDestroyed = [...received].some((name) => this.destroyed.has(name))
     this.demandNone(
-      { rule: 'skip', text: 'a consumer has skipped messages', consumer: kind, wereLost },
+      {
+        rule: 'skip',
+        text: 'a consumer has skipped messages',
+        consumer: kind,
+        wereLost,
+        hasReadDestroyed,
+      },
       skipped,
       kind,
     )

@@ -47,6 +47,11 @@ export function drawPlan(seed: number): Plan {
   }
 }
 
+/** Keeps the steps with these indexes, or all. */
+export function withOnly(plan: Plan, only: readonly number[] | undefined): Plan {
+  return { ...plan, steps: plan.steps.filter((_, index) => only?.includes(index) ?? true) }
+}
+
 /** Returns the plan as a line for scripts.test.ts. */
 export function scriptOf({ from, keepsMaster, layout, seed, steps }: Plan): string {
   const quoted = (text: string): string => (text.includes("'") ? `"${text}"` : `'${text}'`)

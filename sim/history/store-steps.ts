@@ -75,6 +75,7 @@ export function storeSteps(layout: Layout): Step[] {
             await history.byOperator(() => apply(server, history))
             history.scene.ledger.note(...circumstances)
             server.changes.push(text)
+            if (circumstances.includes('rollback')) server.rollbacks++
           })
         },
       }),
