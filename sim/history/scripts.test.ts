@@ -303,3 +303,12 @@ describe('a member that has more than an accepted loss is replaced', () => {
     { seed: 18814, keepsMaster: false },
   )
 })
+
+describe('a standby keeps its copy of a record that is damaged twice at the primary', () => {
+  history(
+    'single+standby',
+    'filled',
+    ['flip a bit in the last message of a0', 'flip a bit in the last message of a0'],
+    { seed: 19129, keepsMaster: false },
+  )
+})

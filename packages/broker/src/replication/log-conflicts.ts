@@ -106,6 +106,8 @@ export class LogConflicts {
     const from = appended === minOffset ? 0 : appended + (replicaState.origin === 'copied' ? 0 : 1)
     logBreaks.adopt(master?.losses ?? [], from)
     replicaState.compared('copied')
+    // The same record can be damaged again.
+    this.checkedAt = -1
     this.agreed(this.config.values.brokerId)
   }
 
