@@ -312,3 +312,10 @@ describe('a standby keeps its copy of a record that is damaged twice at the prim
     { seed: 19129, keepsMaster: false },
   )
 })
+
+describe('resend delivers messages that are newer than the deletion of their topic', () => {
+  history('sync', 'alone', ['recreate the topic', 'promote a1', 'send'], {
+    seed: 18930,
+    keepsMaster: false,
+  })
+})

@@ -19,7 +19,6 @@ import { readPages } from '../table-pages.ts'
 import type { BrokerStatus } from '../where.ts'
 import type { SavedEntry } from './saved-log.ts'
 import { failedGroupOf } from './saved-records.ts'
-import { siteOf } from './site-status.ts'
 
 /** The last record of the saved log that deletes a topic. */
 interface SavedDeletion {
@@ -96,7 +95,7 @@ export class Deletions {
     return record !== null && topicsDeletedBy(record).includes(topic)
   }
 
-  /** A replaced volume shares no log with the primary, so deletions from before the switch look like later ones. */
+  /** Whether the primary's deletion is older than a message, which then belongs to a later topic of that name. */
   private async predates(topic: string, storeMs: number): Promise<boolean> {
     const { runtime } = this.master
     const end = (await this.read()).topics.get(topic)!
@@ -104,7 +103,7 @@ export class Deletions {
     const deletedMs = isExpired
       ? 0
       : ((await this.primaryRecordAt(end))?.storeMs ?? Number.POSITIVE_INFINITY)
-    return deletedMs < Math.min(storeMs, siteOf(runtime)?.switchedAtMs ?? 0)
+    return deletedMs < storeMs
   }
 
   private async primaryRecordAt(offset: number): Promise<FoundMessage | null> {
