@@ -319,3 +319,12 @@ describe('resend delivers messages that are newer than the deletion of their top
     keepsMaster: false,
   })
 })
+
+describe('a recreated topic rewinds its consumers after the loss of the first log file', () => {
+  history(
+    'witness',
+    'aged',
+    ['stop a1', 'delete commitlog of a1', 'delete the first log file of a0'],
+    { seed: 19090, keepsMaster: false },
+  )
+})

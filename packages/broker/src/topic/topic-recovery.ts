@@ -26,7 +26,7 @@ export interface TopicRecoveryDeps {
 export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
   const { deleted, missingLog, store, topics } = deps
   const logStart = missingLog?.formerStart(store.minPhysicalOffset) ?? store.minPhysicalOffset
-  deleted.fit(logStart, store.maxPhysicalOffset)
+  deleted.fit(Math.min(logStart, store.expiredBelow), store.maxPhysicalOffset)
   const slices = new TimeSlices(deps.clock)
   for (const topic of store.topicNames()) {
     if (slices.isOver()) await slices.next()
