@@ -273,23 +273,32 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   ],
 ]
 
+const acknowledge: Remedy = async (history, finding, [, range]) => {
+  const { node, values } = serverOf(history, finding)
+  values.acknowledgedLosses = [values.acknowledgedLosses ?? [], range].flat().join()
+  const setting = new Map([['acknowledgedLosses', values.acknowledgedLosses]])
+  await history.scene.admin(finding.site).brokers.setConfig({ brokerAddr: node.address }, setting)
+}
+
 const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
   [
     /to clear this finding, run `apogee broker set-config acknowledgedLosses (\d+-\d+)/,
-    async (history, finding, [, range]) => {
-      const { node, values } = serverOf(history, finding)
-      values.acknowledgedLosses = [values.acknowledgedLosses ?? [], range].flat().join()
-      const setting = new Map([['acknowledgedLosses', values.acknowledgedLosses]])
-      await history.scene
-        .admin(finding.site)
-        .brokers.setConfig({ brokerAddr: node.address }, setting)
-    },
+    acknowledge,
   ],
   [/a restart of the broker clears this finding|missing changes, and restart the broker/, restart],
   [
     /If that site is lost, run `apogee standby switch --accept-loss`/,
     async (history, { site }) => {
       if (hasOnlyStandbys(history)) await history.switchTo(site, true)
+    },
+  ],
+  [
+    /if no copy will return.* acknowledgedLosses (\d+-\d+)/,
+    async (history, finding, match) => {
+      // Only a former primary waits for records of which no other broker can have a copy.
+      const { ownFrom = -1 } = serverOf(history, finding).services?.siteFile.state ?? {}
+      if (ownFrom >= 0 && Number.parseInt(match[1]!, 10) >= ownFrom)
+        await acknowledge(history, finding, match)
     },
   ],
   [

@@ -328,3 +328,10 @@ describe('a recreated topic rewinds its consumers after the loss of the first lo
     { seed: 19090, keepsMaster: false },
   )
 })
+
+describe('a former primary waits for the log files with its unreplicated messages', () => {
+  history('raft+standby', 'after a disaster', ['send', 'unmount the log of a0', 'start site a'], {
+    seed: 19173,
+    keepsMaster: false,
+  })
+})

@@ -84,8 +84,12 @@ export class RecordCopies {
   readonly fetch: FetchCopy = async (offset, size, isUsable) => {
     // From `ownFrom` on, the new primary has other records than this former one, which would not match the queues here.
     const sharedEnd = sharedEndOf(this.deps.siteFile.state, Number.POSITIVE_INFINITY)
-    // Without an offset in the answer, the store could take the missing records for the padding of their file.
-    if (offset >= sharedEnd) return { from: offset + size, isFinal: true }
+    if (offset >= sharedEnd) {
+      // Missing files may return with the only copy, which is of no use once this broker has followed the new primary.
+      const isFinal = this.isGivenUp(offset)
+      // Without an offset in the answer, the store could take the missing records for the padding of their file.
+      return { from: offset + size, isFinal }
+    }
     let from = Number.POSITIVE_INFINITY
     const isWanted = ({ body, fields }: Answer): boolean => {
       if (isUsable(body)) return true
@@ -100,9 +104,12 @@ export class RecordCopies {
     const timeoutMs = size > LARGE_BYTES ? LARGE_TIMEOUT_MS : TIMEOUT_MS
     const { copy, silent } = await this.askAll(request, timeoutMs, isWanted)
     // Readers wait for a replica that may have a copy until it responds, or until an operator gives the range up.
+    return copy ?? { from, isFinal: silent === 0 || this.isGivenUp(offset) }
+  }
+
+  private isGivenUp(offset: number): boolean {
     const acknowledged = acknowledgedRanges(this.config.values.acknowledgedLosses) ?? []
-    const isGivenUp = acknowledged.some((range) => range.from <= offset && offset < range.to)
-    return copy ?? { from, isFinal: silent === 0 || isGivenUp }
+    return acknowledged.some(({ from, to }) => from <= offset && offset < to)
   }
 
   /** Asks one replica after the other. `silent` counts those that may have a copy, but have not answered. */

@@ -19,6 +19,7 @@ const LOST_HINT =
   'start any replica that is down; if none has a copy, restore a backup or resend the data, and check the disk'
 const UNREPAIRED_HINT =
   'the broker keeps trying: start any replica that is down, and check the disk'
+const FILES_HINT = 'if log files were moved or are not mounted, stop the broker and put them back'
 const TABLE_HINT =
   'unless a replica repairs it, check its content, repeat any missing changes, and restart the broker; if nobody edited the file, check the disk'
 
@@ -91,15 +92,14 @@ function unrepairedCheck(target: string, damage: UnrepairedDamage): Check {
 
 function unrepairedHint(damage: UnrepairedDamage): string {
   if (!isOfLog(damage)) return `${UNREPAIRED_HINT}; ${RECIPE}`
-  const giveUp = `if that replica is lost, consumers wait until you run ${acknowledgement(damage)}`
-  return `${UNREPAIRED_HINT}; ${giveUp}; ${RECIPE}`
+  const giveUp = `if no copy will return, consumers wait until you run ${acknowledgement(damage)}`
+  return `${UNREPAIRED_HINT}; ${FILES_HINT}; ${giveUp}; ${RECIPE}`
 }
 
 function lostHint(damage: UnrepairedDamage): string {
   if (!isOfLog(damage))
     return `${LOST_HINT}; a restart of the broker clears this finding; ${RECIPE}`
-  const files = 'if log files were moved or are not mounted, stop the broker and put them back'
-  return `${LOST_HINT}; ${files}; to clear this finding, run ${acknowledgement(damage)}; ${RECIPE}`
+  return `${LOST_HINT}; ${FILES_HINT}; to clear this finding, run ${acknowledgement(damage)}; ${RECIPE}`
 }
 
 function isOfLog({ from, kind }: UnrepairedDamage): boolean {
