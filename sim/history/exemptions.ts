@@ -87,10 +87,10 @@ const EXEMPTIONS: readonly Exemption[] = [
   {
     allows: 'a consumer has skipped messages',
     reason:
-      'A running consumer has read from a restored store, which was replaced again before any other server saw its messages.',
-    applies: ({ brokers }, { consumer, hasReadDestroyed }) =>
+      'The consumer has read from a restored log, which was replaced again before any other server saw its messages.',
+    applies: ({ brokers, ledger }, { consumer, hasReadDestroyed }) =>
       hasReadDestroyed === true &&
-      consumer !== 'restarted' &&
+      (consumer !== 'restarted' || ledger.has('older log')) &&
       brokers.some(({ rollbacks }) => rollbacks > 1),
   },
   {

@@ -23,7 +23,7 @@ export class Server extends BrokerProcess {
   hasExpiredEarly = false
   /** The operator's changes of the store since the last start. */
   readonly changes: string[] = []
-  /** How often the operator has replaced the whole store. */
+  /** How often the operator has replaced the whole store, or its commit log. */
   rollbacks = 0
   /** The next start is killed when it has saved this many files; 0 for never. */
   savesBeforeCrash = 0

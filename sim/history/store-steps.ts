@@ -75,7 +75,8 @@ export function storeSteps(layout: Layout): Step[] {
             await history.byOperator(() => apply(server, history))
             history.scene.ledger.note(...circumstances)
             server.changes.push(text)
-            if (circumstances.includes('rollback')) server.rollbacks++
+            if (circumstances.some((one) => one === 'rollback' || one === 'older log'))
+              server.rollbacks++
           })
         },
       }),
