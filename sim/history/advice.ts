@@ -297,7 +297,7 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
     async (history, finding, match) => {
       // Only a former primary waits for records of which no other broker can have a copy.
       const { ownFrom = -1 } = serverOf(history, finding).services?.siteFile.state ?? {}
-      if (ownFrom >= 0 && Number.parseInt(match[1]!, 10) >= ownFrom)
+      if (ownFrom >= 0 && Number(match[1]!.split('-')[1]) > ownFrom)
         await acknowledge(history, finding, match)
     },
   ],
