@@ -209,7 +209,7 @@ export {
   writeBatch,
   writeBatchEntry,
 } from './message/batch.ts'
-export { bodyCrc, combineCrcs, rangeCrc } from './message/body-crc.ts'
+export { bodyCrc, combineCrcs, crcWorkspace, rangeCrc } from './message/body-crc.ts'
 export {
   compress,
   compressionProblem,

@@ -55,6 +55,8 @@ export class DecodeGuard {
   private readonly undecodable: UndecodableMessages
   /** Null while a callback uses it. */
   private reusable: ReadResult | null = null
+  /** Refers to the records of the one read that the store has staged. */
+  private readonly staged = new ReadResult()
   private readonly jobs = new Set<Job>()
   private pendingBytes = 0
 
@@ -73,8 +75,7 @@ export class DecodeGuard {
   before(reader: GuardedReader, done: GuardedReadDone): ReadDone {
     return (stored, refusal, start = reader.query.offset) => {
       const result = this.borrow(stored)
-      const isLite = isLiteQueue(reader.query.topic)
-      if (isLite) setLiteOffsets(result.buffer, result.bytes)
+      if (isLiteQueue(reader.query.topic)) setLiteOffsets(result.buffer, result.bytes)
       this.rehearsalHosts?.replace(result.buffer, result.bytes)
       // Tools show messages as they are stored, and commit no offsets.
       const isExempt = refusal !== undefined || reader.group === TOOLS_GROUP
@@ -83,16 +84,19 @@ export class DecodeGuard {
       } else if (this.pendingBytes >= PENDING_BYTES_MAX) {
         done(result, BUSY, start)
       } else {
-        const kept = new ReadResult().copyFrom(stored)
-        if (isLite) setLiteOffsets(kept.buffer, kept.bytes)
-        this.rehearsalHosts?.replace(kept.buffer)
+        const kept = new ReadResult().copyFrom(result)
         void this.adapt(reader, kept).then((failure) => done(kept, failure, start))
       }
-      if (result.buffer.length <= REUSED_BYTES_MAX) this.reusable = result
+      if (result !== this.staged && result.buffer.length <= REUSED_BYTES_MAX) this.reusable = result
     }
   }
 
   private borrow(stored: GetResult): ReadResult {
+    const { stagedBody } = stored
+    if (stagedBody !== null) {
+      this.staged.buffer = stagedBody
+      return this.staged.describe(stored)
+    }
     const result = this.reusable ?? new ReadResult()
     this.reusable = null
     return result.copyFrom(stored)

@@ -26,7 +26,14 @@ export class ReadResult {
     this.buffer.copy(into, at, 0, this.bytes)
   }
 
-  copyFrom(result: GetResult): this {
+  copyFrom(result: GetResult | ReadResult): this {
+    if (this.buffer.length < result.bytes) this.buffer = Buffer.allocUnsafe(result.bytes)
+    if (result.count > 0) result.copyBody(this.buffer, 0)
+    return this.describe(result)
+  }
+
+  /** Takes over everything but the records. */
+  describe(result: GetResult | ReadResult): this {
     this.status = result.status
     this.nextBeginOffset = result.nextBeginOffset
     this.minOffset = result.minOffset
@@ -35,8 +42,6 @@ export class ReadResult {
     this.isHung = result.isHung
     this.count = result.count
     this.bytes = result.bytes
-    if (this.buffer.length < result.bytes) this.buffer = Buffer.allocUnsafe(result.bytes)
-    if (result.count > 0) result.copyBody(this.buffer, 0)
     return this
   }
 

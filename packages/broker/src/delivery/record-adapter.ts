@@ -1,4 +1,4 @@
-import { assert, type Malformed, type Steps } from '@apogee/base'
+import { assert, type Malformed, readInt32, type Steps } from '@apogee/base'
 import {
   type ClientTraits,
   inspectRecord,
@@ -8,7 +8,7 @@ import {
   RecordView,
 } from '@apogee/protocol'
 import { type BodyVerdict, checkBody, hasCodec, withoutCompression } from './body-check.ts'
-import { needsRewrite, type RecordReader, rewriteRecord } from './record-layout.ts'
+import { isPlain, needsRewrite, type RecordReader, rewriteRecord } from './record-layout.ts'
 
 /** A response ends early once so many bytes were decompressed for it, or conversions have added so many. */
 const PLAIN_BYTES_ENOUGH = 16 * 1024 * 1024
@@ -44,7 +44,8 @@ export class RecordAdapter {
   /** Whether the reader can take the first `size` bytes unchanged. Allocates nothing. */
   isReadable(bytes: Buffer, size: number, reader: RecordReader): boolean {
     const { view } = this
-    for (let at = 0; at < size; at += view.totalSize) {
+    for (let at = 0; at < size; at += readInt32(bytes, at)) {
+      if (!reader.isPop && isPlain(bytes, at)) continue
       // The store has checked the records.
       assert(inspectRecord(bytes, at, size, view) === RECORD_OK, 'a read returns whole records', at)
       if (needsRewrite(bytes, view, reader) || this.needsCheck(bytes, view, reader.traits))

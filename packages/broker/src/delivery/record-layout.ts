@@ -10,9 +10,11 @@ import {
   MessageConst,
   MessageSysFlag,
   PropertySpan,
+  RECORD_MAGIC,
   RECORD_MAGIC_V1,
   RECORD_MAGIC_V2,
   RECORD_OK,
+  RECORD_SYS_FLAG,
   RECORD_V1_TOPIC_MAX_SIZE,
   RecordFields,
   RecordView,
@@ -24,6 +26,8 @@ import {
 } from '@apogee/protocol'
 
 const IPV6_HOSTS = MessageSysFlag.BORN_HOST_V6 | MessageSysFlag.STORE_HOST_V6
+/** Positions in a record with IPv4 hosts. */
+const [PLAIN_BORN_HOST_END, PLAIN_STORE_HOST_END, PLAIN_BODY_SIZE_AT] = [56, 72, 84]
 const POP_CK = Buffer.from(MessageConst.POP_CK)
 const RETRY_TOPIC = Buffer.from(MessageConst.RETRY_TOPIC)
 /** Java decodes this to an empty array, but a body of length 0 to null. */
@@ -41,6 +45,21 @@ export interface RecordReader {
 export interface FlaggedBody {
   readonly sysFlag: number
   readonly body: Uint8Array
+}
+
+/**
+ * Whether every client can read the record at `at` as it is: uncompressed, with a body, and in the usual layout. That is
+ * true of most records, and much faster to tell than `needsRewrite`.
+ */
+export function isPlain(bytes: Buffer, at: number): boolean {
+  const bodySizeAt = at + PLAIN_BODY_SIZE_AT
+  return (
+    (readInt32(bytes, at + RECORD_SYS_FLAG) & (IPV6_HOSTS | MessageSysFlag.COMPRESSED)) === 0 &&
+    readInt32(bytes, at + RECORD_MAGIC) !== RECORD_MAGIC_V2 &&
+    readInt32(bytes, bodySizeAt) > 0 &&
+    hasValidPort(bytes, at + PLAIN_BORN_HOST_END) &&
+    hasValidPort(bytes, at + PLAIN_STORE_HOST_END)
+  )
 }
 
 /** Whether the reader needs `rewriteRecord`, regardless of compression. Allocates nothing. */

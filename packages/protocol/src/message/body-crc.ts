@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { WordCache } from '@apogee/base'
-import { loadCrcKernel, type RangeCrc } from './crc-kernel.ts'
+import { type CrcKernel, loadCrcKernel, type RangeCrc } from './crc-kernel.ts'
 
 const POLYNOMIAL = 0xedb88320
 /** 16 tables of 256 entries, for slicing. Table n has the checksum of a byte that n zero bytes follow. */
@@ -15,9 +15,16 @@ const CALL_FROM_SIZE = 128
 const CALLS_BEFORE_KERNEL = 1000
 
 let zlibCalls = 0
+let kernel: CrcKernel | null = null
 let longCrc: RangeCrc = (buffer, start, end, before) => {
-  if (++zlibCalls === CALLS_BEFORE_KERNEL) longCrc = loadCrcKernel(CRC_TABLES) ?? longCrc
+  if (++zlibCalls === CALLS_BEFORE_KERNEL) kernel = loadCrcKernel(CRC_TABLES)
+  longCrc = kernel?.crc ?? longCrc
   return crc32(cache.range(buffer, start, end), before >>> 0) | 0
+}
+
+/** Returns the one buffer whose checksums need no copy. Null until the process has computed many, and without SIMD. */
+export function crcWorkspace(): Buffer | null {
+  return kernel === null ? null : kernel.workspace
 }
 
 /**

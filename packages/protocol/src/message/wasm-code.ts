@@ -8,6 +8,7 @@ const [LOOP, IF, END, BRANCH_IF, NO_RESULT] = [0x03, 0x04, 0x0b, 0x0d, 0x40]
 const [I32, FUNCTION_TYPE, SIMD] = [0x7f, 0x60, 0xfd]
 const Section = { TYPE: 1, FUNCTION: 3, MEMORY: 5, EXPORT: 7, CODE: 10 }
 const Kind = { FUNCTION: 0, MEMORY: 2 }
+const PAGE_BYTES = 64 << 10
 const MAGIC_AND_VERSION = [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0]
 
 type Binary = (left: Code, right: Code) => Code
@@ -49,8 +50,13 @@ export function loopWhile(condition: Code, body: Code): Code {
   return when(condition, [LOOP, NO_RESULT, body, condition, BRANCH_IF, 0, END])
 }
 
-/** Returns a module that exports a `memory` of 64 KiB and a function `run`. All of its values are of the type i32. */
-export function moduleOf(body: Code, parameters: number, variables: number): Uint8Array {
+/** Returns a module that exports a `memory` and a function `run`. All of its values are of the type i32. */
+export function moduleOf(
+  body: Code,
+  parameters: number,
+  variables: number,
+  memoryBytes: number,
+): Uint8Array {
   const types = Array.from({ length: parameters }, () => I32)
   const section = (id: number, ...entries: Code[]): Code => [id, sized([entries.length, entries])]
   const name = (text: string): Code => sized([...Buffer.from(text)])
@@ -59,7 +65,7 @@ export function moduleOf(body: Code, parameters: number, variables: number): Uin
       MAGIC_AND_VERSION,
       section(Section.TYPE, [FUNCTION_TYPE, sized(types), sized([I32])]),
       section(Section.FUNCTION, [0]),
-      section(Section.MEMORY, [0, 1]),
+      section(Section.MEMORY, [0, Math.ceil(memoryBytes / PAGE_BYTES)]),
       section(Section.EXPORT, [name('run'), Kind.FUNCTION, 0], [name('memory'), Kind.MEMORY, 0]),
       section(Section.CODE, sized([1, variables, I32, body, END])),
     ]),

@@ -39,6 +39,10 @@ export class ChosenRecords {
     return this.units.size[this.indexes[i]!]!
   }
 
+  queueOffsetOf(i: number): number {
+    return this.units.firstOffset + this.indexes[i]!
+  }
+
   /** Returns the pinned block that contains all of [offset, offset + size), or `null` when no single block does. */
   blockOf(offset: number, size: number): LogBlock | null {
     let block = this.recent

@@ -18,6 +18,7 @@ import type { DamageSink } from './damage-sink.ts'
 import { type GetQuery, type GetStatus, NO_QUERY } from './get-query.ts'
 import { LOAD_ATTEMPTS_MAX, type LogReader } from './log-reader.ts'
 import { RecordCheck } from './record-check.ts'
+import { StagedRecords } from './staged-records.ts'
 
 /** The parts of the store that a read uses. */
 export interface ReadDeps {
@@ -76,8 +77,7 @@ export class GetResult {
   private readonly owner = { purpose: 'consume' as ReadPurpose, name: '', isUrgent: false }
   private readonly units = new QueueUnits(UNITS_MAX, this.owner)
   private readonly chosen: ChosenRecords
-  /** The sizes of the chosen records without their trailers. */
-  private readonly clientSizes = new Int32Array(UNITS_MAX)
+  private readonly staged: StagedRecords
   /** The units of the current step: [stepStart, stepEnd). */
   private stepStart = 0
   private stepEnd = 0
@@ -100,6 +100,7 @@ export class GetResult {
     this.reader = deps.reader
     this.chosen = new ChosenRecords(this.units, deps.reader)
     this.check = new RecordCheck(deps.checked)
+    this.staged = new StagedRecords(this.chosen, this.check, deps.checked)
     this.release = release
   }
 
@@ -139,6 +140,11 @@ export class GetResult {
     this.finishMatched('NO_MATCHED_MESSAGE')
   }
 
+  /** A buffer whose first `bytes` bytes are the chosen records, if the read has assembled them. It may be changed. */
+  get stagedBody(): Buffer | null {
+    return this.staged.buffer
+  }
+
   /** Copies the chosen records to `into` at `at`, one after the other. There must be room for `bytes` bytes. */
   copyBody(into: Uint8Array, at: number): void {
     let p = at
@@ -146,10 +152,12 @@ export class GetResult {
       into.set(record, p)
       p += record.length
     }
-    if (this.matched.length > 0) return
+    const { stagedBody } = this
+    stagedBody?.copy(into, at, 0, this.bytes)
+    if (this.matched.length > 0 || stagedBody !== null) return
     for (let i = 0; i < this.count; i++) {
       const offset = this.chosen.offsetOf(i)
-      const size = this.clientSizes[i]!
+      const size = this.clientSizeOf(i)
       const whole = copyForClient(this.chosen, offset, size, into, p)
       assert(whole, 'a chosen record is gone', offset)
       p += size
@@ -331,8 +339,16 @@ export class GetResult {
   }
 
   private examine(): void {
-    if (!this.areTrusted() && !this.leaveOutDamaged()) return
-    if (this.query.filter?.needsRecord !== true) return this.finishChosen()
+    const needsRecord = this.query.filter?.needsRecord === true
+    if (!this.areTrusted()) {
+      this.check.expect(this.query.topic, this.query.queueId)
+      if (!needsRecord && this.staged.stage()) {
+        this.bytes = this.staged.bytes
+        return this.finish('FOUND')
+      }
+      if (!this.leaveOutDamaged()) return
+    }
+    if (!needsRecord) return this.finishChosen()
     const isFull = this.filterRecords()
     this.scannedBytes += this.bytes
     if (isFull || this.stepEnd >= this.units.count || this.scannedBytes >= SCANNED_BYTES_MAX) {
@@ -397,10 +413,9 @@ export class GetResult {
    * starts over when the copy has arrived.
    */
   private leaveOutDamaged(): boolean {
-    const { check, deps, query, units } = this
+    const { deps, query, units } = this
     const { queueId, topic } = query
     let kept = 0
-    check.expect(topic, queueId)
     for (let i = 0; i < this.count; i++) {
       const unit = this.chosen.indexes[i]!
       if (this.isIntact(unit)) {
@@ -490,13 +505,14 @@ export class GetResult {
   }
 
   private finishChosen(): void {
-    const { chosen, clientSizes, deps } = this
     this.bytes = 0
-    for (let i = 0; i < this.count; i++) {
-      clientSizes[i] = clientSize(deps.checked, chosen, chosen.offsetOf(i), chosen.sizeOf(i))
-      this.bytes += clientSizes[i]!
-    }
+    for (let i = 0; i < this.count; i++) this.bytes += this.clientSizeOf(i)
     this.finish(this.count === 0 ? 'NO_MATCHED_MESSAGE' : 'FOUND')
+  }
+
+  private clientSizeOf(i: number): number {
+    const { chosen } = this
+    return clientSize(this.deps.checked, chosen, chosen.offsetOf(i), chosen.sizeOf(i))
   }
 
   private finishMatched(skipped: GetStatus): void {
@@ -508,7 +524,11 @@ export class GetResult {
   private finish(status: GetStatus): void {
     this.status = status
     const { done } = this
-    done(this)
+    try {
+      done(this)
+    } finally {
+      this.staged.release()
+    }
     this.chosen.unpin()
     this.matched.length = 0
     this.queue = null

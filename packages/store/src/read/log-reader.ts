@@ -99,7 +99,9 @@ export class LogReader {
    */
   hasPlace(offset: number, size: number): boolean {
     const { fileSize } = this.files
-    return size > 0 && (offset % fileSize) + size <= fileSize && offset + size <= this.written()
+    // The remainder of two floating-point numbers takes much longer than their division.
+    const fileEnd = (Math.floor(offset / fileSize) + 1) * fileSize
+    return size > 0 && offset + size <= fileEnd && offset + size <= this.written()
   }
 
   /** Whether `copy` would succeed now. */

@@ -58,6 +58,36 @@ export class RecordCheck {
     physicalOffset: number,
     queueOffset: number,
   ): boolean {
+    if (!this.isOfUnit(buffer, at, size, physicalOffset, queueOffset)) return false
+    const { checked, view } = this
+    const end = at + size
+    if (checked.has(physicalOffset) && trailerHolds(buffer, at, end)) return true
+    const bodySizeAt = at + bodySizeOffset(readInt32(buffer, at + RECORD_SYS_FLAG))
+    if (!isReadable(buffer, at, bodySizeAt)) return false
+    return inspectRecord(buffer, at, end, view) === RECORD_OK && checked.holds(view, buffer)
+  }
+
+  /** Like `holds`, for a record in the checked ranges that must have a matching trailer. */
+  isWhole(
+    buffer: Uint8Array,
+    at: number,
+    size: number,
+    physicalOffset: number,
+    queueOffset: number,
+  ): boolean {
+    return (
+      this.isOfUnit(buffer, at, size, physicalOffset, queueOffset) &&
+      trailerHolds(buffer, at, at + size)
+    )
+  }
+
+  private isOfUnit(
+    buffer: Uint8Array,
+    at: number,
+    size: number,
+    physicalOffset: number,
+    queueOffset: number,
+  ): boolean {
     const words = this.words.of(buffer)
     if (size < RECORD_MIN_SIZE || words.getInt32(at) !== size) return false
     if (getInt64(words, at + RECORD_PHYSICAL_OFFSET) !== physicalOffset) return false
@@ -74,14 +104,7 @@ export class RecordCheck {
       this.anyTopic ||
       (words.getInt32(at + RECORD_QUEUE_ID) === this.queueId &&
         getInt64(words, at + RECORD_QUEUE_OFFSET) === queueOffset)
-    if (!isOfQueue) return false
-    const { checked, view } = this
-    // The checksum comes before the end of the record is looked at, because it reads the memory in order.
-    const isWhole = checked.has(physicalOffset) && trailerHolds(buffer, at, end)
-    if (!this.endHolds(buffer, bodyEnd, end, magic === RECORD_MAGIC_V2)) return false
-    if (isWhole) return true
-    if (!isReadable(buffer, at, bodySizeAt)) return false
-    return inspectRecord(buffer, at, end, view) === RECORD_OK && checked.holds(view, buffer)
+    return isOfQueue && this.endHolds(buffer, bodyEnd, end, magic === RECORD_MAGIC_V2)
   }
 
   /** Whether topic and properties exactly fill the rest of the record. */

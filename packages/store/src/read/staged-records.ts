@@ -1,0 +1,60 @@
+import { crcWorkspace, dropTrailer, TRAILER_SIZE } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
+import type { ChosenRecords } from './chosen-records.ts'
+import type { RecordCheck } from './record-check.ts'
+
+/** The process has one workspace. A read that another one starts from its callback does without it. */
+let user: StagedRecords | null = null
+
+/**
+ * The fast path of a backlog. It assembles the body of a response in the workspace of the checksum, and verifies each
+ * record there. That saves one copy of every record, and the checks find its fields in the processor's cache.
+ */
+export class StagedRecords {
+  /** The size of the staged records, without their trailers. */
+  bytes = 0
+  private readonly chosen: ChosenRecords
+  private readonly check: RecordCheck
+  private readonly checked: CheckedRanges
+
+  constructor(chosen: ChosenRecords, check: RecordCheck, checked: CheckedRanges) {
+    this.chosen = chosen
+    this.check = check
+    this.checked = checked
+  }
+
+  /**
+   * Stages the chosen records, which must be loaded. Returns false if one of them needs more than its trailer to be
+   * judged, or is damaged, or if they do not fit. The caller then examines them one by one.
+   */
+  stage(): boolean {
+    const { check, checked, chosen } = this
+    const workspace = crcWorkspace()
+    if (workspace === null || user !== null) return false
+    let at = 0
+    for (let i = 0; i < chosen.count; i++) {
+      const offset = chosen.offsetOf(i)
+      const size = chosen.sizeOf(i)
+      const isIntact =
+        at + size <= workspace.length &&
+        checked.requiresTrailer(offset, size) &&
+        chosen.copy(offset, size, workspace, at) &&
+        check.isWhole(workspace, at, size, offset, chosen.queueOffsetOf(i))
+      if (!isIntact) return false
+      dropTrailer(workspace, at)
+      at += size - TRAILER_SIZE
+    }
+    this.bytes = at
+    user = this
+    return true
+  }
+
+  /** The buffer that begins with the staged records; null if there are none. */
+  get buffer(): Buffer | null {
+    return user === this ? crcWorkspace() : null
+  }
+
+  release(): void {
+    if (user === this) user = null
+  }
+}
