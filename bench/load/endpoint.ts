@@ -1,4 +1,4 @@
-import { connect, type Socket } from 'node:net'
+import { connect, type OnReadOpts, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 
 /** The address of a server, and how a load connects to it. */
@@ -11,7 +11,11 @@ export interface Endpoint {
 }
 
 /** Connects without verifying the certificate, because the candidates use self-signed ones. */
-export function connectTo({ host, port, tls }: Endpoint, onConnect: () => void): Socket {
-  if (tls !== true) return connect({ host, port, noDelay: true }, onConnect)
-  return connectTls({ host, port, rejectUnauthorized: false }, onConnect).setNoDelay()
+export function connectTo(
+  { host, port, tls }: Endpoint,
+  onConnect: () => void,
+  options: { onread?: OnReadOpts } = {},
+): Socket {
+  if (tls !== true) return connect({ host, port, noDelay: true, ...options }, onConnect)
+  return connectTls({ host, port, rejectUnauthorized: false, ...options }, onConnect).setNoDelay()
 }

@@ -143,39 +143,40 @@ export class ReplyReader {
     end: 0,
     jsonFields: null,
   }
-  private rest: Buffer[] = []
+  private rest: Buffer = Buffer.alloc(4)
   private restBytes = 0
-  private wanted = 4
 
   constructor(form: HeaderForm, onReply: (reply: Reply) => void) {
     this.opaqueBase = form === 'json' ? JSON_OPAQUE_BASE : 0
     this.onReply = onReply
   }
 
+  /** Keeps no reference to `chunk`. It allocates only for a larger frame than any before, which would limit a fast reader. */
   push(chunk: Buffer): void {
-    if (this.restBytes + chunk.length < this.wanted) {
-      this.rest.push(chunk)
-      this.restBytes += chunk.length
-      return
-    }
-    const data = this.restBytes === 0 ? chunk : Buffer.concat([...this.rest, chunk])
-    this.rest = []
-    this.restBytes = 0
-    this.wanted = 4
     let at = 0
-    while (data.length - at >= 4) {
-      const end = at + 4 + data.readInt32BE(at)
-      if (end > data.length) {
-        this.wanted = end - at
-        break
+    while (at < chunk.length) {
+      const left = chunk.length - at
+      const size = this.restBytes === 0 && left >= 4 ? 4 + chunk.readInt32BE(at) : Infinity
+      if (size > left) at += this.collect(chunk.subarray(at))
+      else {
+        this.deliver(chunk, at, at + size)
+        at += size
       }
-      this.deliver(data, at, end)
-      at = end
     }
-    if (at < data.length) {
-      this.rest.push(data.subarray(at))
-      this.restBytes = data.length - at
+  }
+
+  /** Adds bytes to the incomplete frame, and returns their number. */
+  private collect(bytes: Buffer): number {
+    const wanted = (): number => (this.restBytes < 4 ? 4 : 4 + this.rest.readInt32BE(0))
+    if (wanted() > this.rest.length) this.rest = Buffer.concat([this.rest], wanted())
+    const taken = bytes.copy(this.rest, this.restBytes, 0, wanted() - this.restBytes)
+    this.restBytes += taken
+    const size = wanted()
+    if (this.restBytes === size) {
+      this.restBytes = 0
+      this.deliver(this.rest, 0, size)
     }
+    return taken
   }
 
   private deliver(data: Buffer, at: number, end: number): void {

@@ -35,6 +35,7 @@ const NO_BODY = Buffer.alloc(0)
 const SYS_FLAG_COMMIT = 1
 const SYS_FLAG_SUSPEND = 2
 const SYS_FLAG_SUBSCRIPTION = 4
+const READ_BYTES = 256 << 10
 const SUSPEND_MS = 15_000
 /**
  * Apache's slave answers at once when it has no more messages, instead of holding the request. Without a pause it would
@@ -58,14 +59,16 @@ export class PullConnection {
   async start(): Promise<void> {
     const { queues } = this.options
     await new Promise<void>((resolve, reject) => {
-      const socket = connectTo(this.options, resolve)
+      const buffer = Buffer.alloc(READ_BYTES)
+      const callback = (size: number): boolean => {
+        this.reader.push(buffer.subarray(0, size))
+        return true
+      }
+      const socket = connectTo(this.options, resolve, { onread: { buffer, callback } })
       this.socket = socket
       socket.on('error', reject)
       socket.on('close', () => {
         if (this.open) throw new Error('the server closed a connection of the consumer')
-      })
-      socket.on('data', (chunk) => {
-        if (typeof chunk !== 'string') this.reader.push(chunk)
       })
     })
     this.open = true
