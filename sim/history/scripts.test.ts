@@ -335,3 +335,7 @@ describe('a former primary waits for the log files with its unreplicated message
     keepsMaster: false,
   })
 })
+
+describe('a kill after a truncation is not reported as damage', () => {
+  history('masters+standby', 'after a disaster', ['restart all', 'kill site a'], { seed: 21015 })
+})

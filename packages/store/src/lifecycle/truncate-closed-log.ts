@@ -1,5 +1,6 @@
 import { ApogeeError } from '@apogee/base'
 import { asPromise, type Disk } from '@apogee/env'
+import type { ApogeeCheckpointValues } from '../checkpoint/apogee-checkpoint.ts'
 import type { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { below } from '../checkpoint/log-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
@@ -143,6 +144,7 @@ async function lowerCheckpoints(parts: StoredParts, at: number): Promise<void> {
   if (!abort.read().crashed) abort.write(options.processId, false)
   checkpoint.load()
   const own = sidecar.load(checkpoint)
+  let lowered: ApogeeCheckpointValues | null = null
   let time = timeBelow(files, at)
   capTimes(checkpoint, time)
   if (own === null) {
@@ -160,8 +162,26 @@ async function lowerCheckpoints(parts: StoredParts, at: number): Promise<void> {
       ...(own.files && { files: own.files }),
     }
     await asPromise((done) => sidecar.save(values, checkpoint, done))
+    lowered = values
   }
   await asPromise((done) => checkpoint.save(done))
+  if (lowered === null || !(await lowerSums(parts, lowered.queueSums ?? 0, at))) return
+  const values = { ...lowered, queueSums: parts.sumsFile.sequence }
+  await asPromise((done) => sidecar.save(values, checkpoint, done))
+}
+
+/**
+ * Removes the units from `at` on from the saved checksums, and returns whether it has. The next start erases these units,
+ * and a crash before its first checkpoint would make that look like damage.
+ */
+async function lowerSums(parts: StoredParts, sequence: number, at: number): Promise<boolean> {
+  const { files, queues, sumsFile } = parts
+  queues.setLogRange(files.minOffset, files.endOffset)
+  if (sumsFile.load(sequence) !== 'loaded' || queues.rewindSums(at) !== null) return false
+  sumsFile.continuesSeries = false
+  await sumsFile.capture(() => at)
+  await sumsFile.save()
+  return true
 }
 
 /** Returns a store time, ms, that is not above that of any record from `at` on; 0 when none is known. */
