@@ -339,3 +339,7 @@ describe('a former primary waits for the log files with its unreplicated message
 describe('a kill after a truncation is not reported as damage', () => {
   history('masters+standby', 'after a disaster', ['restart all', 'kill site a'], { seed: 21015 })
 })
+
+describe('a consumer that returns after a restart of a rolled-back broker is rewound', () => {
+  history('single', 'filled', ['consume', 'roll a0 back to its snapshot', 'send', 'restart a0'])
+})

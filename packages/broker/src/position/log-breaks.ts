@@ -81,7 +81,7 @@ export class LogBreaks implements PersistedTable {
     this.onChange()
   }
 
-  /** Makes this start of a master count as a loss, because a replica has turned out to have other messages. */
+  /** Makes this start of a master count as a loss, because a replica or a consumer has had other messages. */
   confirmLoss(): void {
     const { current } = this
     if (current === null || current.kind === 'loss') return

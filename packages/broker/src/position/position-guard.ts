@@ -421,7 +421,9 @@ export class PositionGuard {
     return answer
   }
 
-  private rewind({ client, group, offset, queueId, topic }: Position, evidence: Evidence): number {
+  private rewind(position: Position, evidence: Evidence): number {
+    const { client, group, offset, queueId, topic } = position
+    if (this.provesLoss(position)) this.deps.logBreaks.confirmLoss()
     const to = Math.max(evidence.unfinished, evidence.committed)
     this.log.warn(
       'consumer_position_lost',
@@ -429,6 +431,18 @@ export class PositionGuard {
       'The position of a consumer may come from a lost part of the commit log; the consumer is rewound so that it skips nothing',
     )
     return to
+  }
+
+  /**
+   * Whether a lost position shows that this broker has started on an older log, such as a snapshot of its volume. Other
+   * consumers may return with such positions after the next restart.
+   */
+  private provesLoss(position: Position): boolean {
+    const { logBreaks, store } = this.deps
+    const { offset, queueId, topic } = position
+    const start = logBreaks.current?.position ?? 0
+    if (start === 0 || !this.isPush(position) || this.isOfDeletedTopic(position)) return false
+    return offset > offsetAt(store, topic, queueId, start)
   }
 
   /** Returns null for tools, and beyond offsetsMax pairs of a topic and a group. */
