@@ -35,11 +35,22 @@ export async function doctor({ scene }: History): Promise<Finding[]> {
       const isIntended =
         check.id === 'replica-log' && scene.ledger.has('early retention') && !isPromoted
       if ((check.status !== 'problem' && !isAboutData) || needsMachines || isIntended) continue
-      findings.push({ ...check, site, text: `${check.message}: ${check.hint}` })
+      findings.push({
+        ...check,
+        site,
+        text: `${prefixOf(scene, check)}${check.message}: ${check.hint}`,
+      })
       scene.trace.add('doctor', `${check.target} ${findings.at(-1)!.text}`)
     }
   }
   return findings
+}
+
+/** The operator knows that no other broker has a copy of what a former primary had not replicated. */
+function prefixOf({ servers }: History['scene'], { damage, target }: Check): string {
+  const server = servers.find(({ node }) => target.endsWith(node.address))
+  const { ownFrom = -1 } = server?.services?.siteFile.state ?? {}
+  return ownFrom >= 0 && (damage?.to ?? 0) > ownFrom ? 'is a former primary that ' : ''
 }
 
 /**
@@ -285,20 +296,12 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
     /to clear this finding, run `apogee broker set-config acknowledgedLosses (\d+-\d+)/,
     acknowledge,
   ],
+  [/^is a former primary.* acknowledgedLosses (\d+-\d+)/, acknowledge],
   [/a restart of the broker clears this finding|missing changes, and restart the broker/, restart],
   [
     /If that site is lost, run `apogee standby switch --accept-loss`/,
     async (history, { site }) => {
       if (hasOnlyStandbys(history)) await history.switchTo(site, true)
-    },
-  ],
-  [
-    /if no copy will return.* acknowledgedLosses (\d+-\d+)/,
-    async (history, finding, match) => {
-      // Only a former primary waits for records of which no other broker can have a copy.
-      const { ownFrom = -1 } = serverOf(history, finding).services?.siteFile.state ?? {}
-      if (ownFrom >= 0 && Number(match[1]!.split('-')[1]) > ownFrom)
-        await acknowledge(history, finding, match)
     },
   ],
   [

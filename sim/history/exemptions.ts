@@ -11,6 +11,8 @@ export interface Violation {
   readonly wereLost?: boolean
   /** Whether the consumer has received messages of which no copy is left. */
   readonly hasReadDestroyed?: boolean
+  /** Whether retention has passed the deleted messages that are served. */
+  readonly haveExpired?: boolean
 }
 
 interface Exemption {
@@ -102,9 +104,11 @@ const EXEMPTIONS: readonly Exemption[] = [
   {
     allows: 'a deleted message is served',
     reason:
-      'The record of the deletion has expired with the messages, which the operator has then put back.',
-    applies: ({ brokers, ledger }) =>
-      ledger.has('older log') && brokers.some(({ services }) => services?.deleted.size === 0),
+      'The record of the deletion has expired with the messages, which the operator has then put back or resent.',
+    applies: ({ brokers, ledger }, { haveExpired }) =>
+      haveExpired === true &&
+      ledger.has('older log', 'rollback') &&
+      brokers.some(({ services }) => services?.deleted.size === 0),
   },
 ]
 

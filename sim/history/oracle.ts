@@ -94,7 +94,14 @@ export class Oracle {
     const revived = [...ledger.messages.values()].filter(
       ({ deletion, name }) => deletion === 'certain' && served.has(name),
     )
-    this.demandNone({ rule: 'truth', text: 'a deleted message is served' }, revived)
+    this.demandNone(
+      {
+        rule: 'truth',
+        text: 'a deleted message is served',
+        haveExpired: revived.every(({ isExpired }) => isExpired),
+      },
+      revived,
+    )
     for (const name of served) this.destroyed.delete(name)
     if (this.awaitsReport)
       this.violate({ rule: 'truth', text: 'a loss is not reported' }, [...this.destroyed].join())
