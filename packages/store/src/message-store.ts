@@ -329,7 +329,7 @@ export class MessageStore {
   }
 
   /** For reading other files on the store's disk. */
-  get reads(): Pick<ReadScheduler, 'read' | 'turn'> {
+  get reads(): Pick<ReadScheduler, 'hung' | 'read' | 'turn'> {
     return this.openParts.reads
   }
 

@@ -69,7 +69,10 @@ function savesDuring(change: (file: TableFile) => unknown, text: string): number
     clock.after(100, () => done?.(null))
   }
   const table = { name: 'x', encode: () => text, decode: () => undefined }
-  const file = new TableFile(table, { load: () => null, save }, () => 0, { ...deps, clock })
+  const file = new TableFile(table, { load: () => null, save, saveWithCopy: save }, () => 0, {
+    ...deps,
+    clock,
+  })
   for (let ms = 0; ms < 9950; ms += 10) {
     file.changed()
     change(file)

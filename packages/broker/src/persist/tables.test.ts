@@ -344,6 +344,7 @@ test('a large table is written in slices, and others run between them', () => {
   let saved = ''
   const file = {
     load: () => null,
+    saveWithCopy: () => {},
     save: (text: ConfigText, done?: Done) => {
       saved = typeof text === 'string' ? text : Buffer.concat(text).toString()
       done?.(null)
