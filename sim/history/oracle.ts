@@ -81,7 +81,7 @@ export class Oracle {
   }
 
   /** Rules 1 and 3, once all servers are up and the advice is followed. */
-  checkServed(served: ReadonlySet<string>): void {
+  checkServed(served: ReadonlySet<string>, consumed: ReadonlySet<string>): void {
     const { brokers, ledger } = this.scene
     const { protectedMessages } = ledger
     const missing = protectedMessages.filter(
@@ -110,7 +110,11 @@ export class Oracle {
       // A standby must have the whole log. A slave may keep less, as long as no group needs the rest.
       if (replica.hasExpiredEarly && replica.site === master.site) continue
       const [own, masters] = [replica, master].map((one) => this.inLog(one))
-      const lacking = protectedMessages.filter(({ name }) => masters!.has(name) && !own!.has(name))
+      // A full disk has no room to repair its first files. That is a finding only while a group needs their messages.
+      const isNeeded = (name: string): boolean => !replica.hadFullDisk || !consumed.has(name)
+      const lacking = protectedMessages.filter(
+        ({ name }) => masters!.has(name) && !own!.has(name) && isNeeded(name),
+      )
       this.demandNone(
         { rule: 'truth', text: 'a replica without findings lacks messages' },
         lacking,

@@ -64,7 +64,7 @@ export async function finish(history: History): Promise<void> {
   await followAllAdvice(history, false)
   await checkSites(history)
   const served = await readAll(history)
-  oracle.checkServed(served)
+  oracle.checkServed(served, history.consumer('restarted').received)
   for (const consumer of consumers) {
     const isAtEnd = (await consumer.consume(true)) || (await consumer.consume(true))
     demand(isAtEnd, 'stuck: a consumer does not reach the end of its queues', consumer.kind)

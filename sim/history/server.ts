@@ -25,6 +25,7 @@ export class Server extends BrokerProcess {
   readonly changes: string[] = []
   /** How often the operator has replaced the whole store, or its commit log. */
   rollbacks = 0
+  hadFullDisk = false
   /** The next start is killed when it has saved this many files; 0 for never. */
   savesBeforeCrash = 0
   /** The save after which a start was last killed. */

@@ -125,6 +125,7 @@ function unreadySteps(name: string): Step[] {
       async perform({ scene }) {
         const server = scene.server(name)
         server.host.disk.setCapacity(7 * GIB, 93 * GIB)
+        server.hadFullDisk = true
         scene.hindrances.set(name, {
           cause: 'disk',
           async end() {
