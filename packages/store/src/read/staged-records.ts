@@ -4,7 +4,7 @@ import type { ChosenRecords } from './chosen-records.ts'
 import type { RecordCheck } from './record-check.ts'
 
 /** The process has one workspace. A read that another one starts from its callback does without it. */
-let user: StagedRecords | null = null
+let isInUse = false
 
 /**
  * The fast path of a backlog. It assembles the body of a response in the workspace of the checksum, and verifies each
@@ -13,6 +13,7 @@ let user: StagedRecords | null = null
 export class StagedRecords {
   /** The size of the staged records, without their trailers. */
   bytes = 0
+  private isStaged = false
   private readonly chosen: ChosenRecords
   private readonly check: RecordCheck
   private readonly checked: CheckedRanges
@@ -30,7 +31,7 @@ export class StagedRecords {
   stage(): boolean {
     const { check, checked, chosen } = this
     const workspace = crcWorkspace()
-    if (workspace === null || user !== null) return false
+    if (workspace === null || isInUse) return false
     let at = 0
     for (let i = 0; i < chosen.count; i++) {
       const offset = chosen.offsetOf(i)
@@ -45,16 +46,16 @@ export class StagedRecords {
       at += size - TRAILER_SIZE
     }
     this.bytes = at
-    user = this
+    isInUse = this.isStaged = true
     return true
   }
 
   /** The buffer that begins with the staged records; null if there are none. */
   get buffer(): Buffer | null {
-    return user === this ? crcWorkspace() : null
+    return this.isStaged ? crcWorkspace() : null
   }
 
   release(): void {
-    if (user === this) user = null
+    if (this.isStaged) isInUse = this.isStaged = false
   }
 }
