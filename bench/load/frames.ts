@@ -151,7 +151,7 @@ export class ReplyReader {
     this.onReply = onReply
   }
 
-  /** Keeps no reference to `chunk`. It allocates only for a larger frame than any before, which would limit a fast reader. */
+  /** Keeps no reference to `chunk`. Allocates only for the largest frame so far, or it would limit a fast reader. */
   push(chunk: Buffer): void {
     let at = 0
     while (at < chunk.length) {
