@@ -343,3 +343,17 @@ describe('a kill after a truncation is not reported as damage', () => {
 describe('a consumer that returns after a restart of a rolled-back broker is rewound', () => {
   history('single', 'filled', ['consume', 'roll a0 back to its snapshot', 'send', 'restart a0'])
 })
+
+describe('a consumer of a replaced store is rewound in every queue after a restart', () => {
+  history(
+    'masters+standby',
+    'filled',
+    [
+      'restart a0, and consume while reads of its consumequeue are slow',
+      'give a0 an empty volume',
+      'send',
+      'restart a0, and consume while reads of its commitlog are slow',
+    ],
+    { seed: 22011 },
+  )
+})

@@ -423,7 +423,7 @@ export class PositionGuard {
 
   private rewind(position: Position, evidence: Evidence): number {
     const { client, group, offset, queueId, topic } = position
-    if (this.provesLoss(position)) this.deps.logBreaks.confirmLoss()
+    if (this.provesLoss(position, evidence)) this.deps.logBreaks.confirmLoss()
     const to = Math.max(evidence.unfinished, evidence.committed)
     this.log.warn(
       'consumer_position_lost',
@@ -437,12 +437,14 @@ export class PositionGuard {
    * Whether a lost position shows that this broker has started on an older log, such as a snapshot of its volume. Other
    * consumers may return with such positions after the next restart.
    */
-  private provesLoss(position: Position): boolean {
+  private provesLoss(position: Position, { committed, known }: Evidence): boolean {
     const { logBreaks, store } = this.deps
     const { offset, queueId, topic } = position
     const start = logBreaks.current?.position ?? 0
     if (start === 0 || !this.isPush(position) || this.isOfDeletedTopic(position)) return false
-    return offset > offsetAt(store, topic, queueId, start)
+    const end = offsetAt(store, topic, queueId, start)
+    // An earlier break can explain the position too, above all the empty start of a store that does not know the group.
+    return committed >= 0 && known >= end && offset > end
   }
 
   /** Returns null for tools, and beyond offsetsMax pairs of a topic and a group. */
