@@ -279,7 +279,7 @@ const APACHE_STEPS: readonly Step[] = [null, 'orders'].map((topic) => ({
   kind: 'apache',
   // The manual asks for repaired stores, and for slaves that have caught up.
   isPossible: (history) =>
-    isWhole(history) && !history.scene.ledger.has('fault', 'rollback', 'failover'),
+    isWhole(history) && !history.scene.ledger.has('fault', 'rollback', 'failover', 'emptied'),
   async perform(history) {
     const { scene } = history
     const masters = scene.servers.filter(({ isMaster }) => isMaster)
