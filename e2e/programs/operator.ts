@@ -66,6 +66,15 @@ const ACTIONS: Readonly<Record<string, Action>> = {
 
   isProxied: (site) => Promise.resolve(String(site.address !== site.namesrvAddr)),
 
+  async isApache(site) {
+    const { body } = await request(
+      site.masters.at(-1)!.address,
+      RequestCode.GET_BROKER_RUNTIME_INFO,
+      {},
+    )
+    return String(!body.includes('apogeeVersion'))
+  },
+
   /** One queue on the `last` master, or two queues across `all`. */
   async topic(site, topic, masters, type?: string) {
     const chosen = masters === 'all' ? site.masters : site.masters.slice(-1)

@@ -133,15 +133,24 @@ impl Inbox<'_> {
         self.app.print("waiting", &[]);
         let started = Instant::now();
         let mut received = Vec::new();
+        let mut timeouts = 0;
         while received.len() < count {
             if started.elapsed() > WAIT_LIMIT {
                 return Err(format!("expected {count} deliveries, but got {}", sorted(&received, body)).into());
             }
             let batch = match self.consumer.receive_with(&self.topic, &self.filter, 1, INVISIBLE_TIME).await {
                 // The SDK's deadline equals its polling time, so on a busy machine an empty poll can end with a timeout.
-                Err(error) if format!("{error:?}").contains("Timeout expired") => continue,
+                // Two in a row show that the proxy responds too late.
+                Err(error) if format!("{error:?}").contains("Timeout expired") => {
+                    timeouts += 1;
+                    if timeouts > 1 && self.app.operator(&["isApache"]).await != "true" {
+                        return Err(error.into());
+                    }
+                    continue;
+                }
                 result => result?,
             };
+            timeouts = 0;
             for one in batch {
                 if handler(&one) {
                     self.consumer.ack(&one).await?;

@@ -1,5 +1,5 @@
 //! The programs of the version matrix.
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::time::UNIX_EPOCH;
 
 use rocketmq::model::common::{FilterExpression, FilterType};
@@ -63,12 +63,17 @@ pub async fn transaction(app: &App) -> Outcome {
         }
     }
     let inbox = app.inbox("billing", "concurrent", &topic).await?;
-    // Apache's broker delivers a message twice if a check commits it too.
-    let mut received = BTreeSet::new();
+    // Apache's broker delivers a message twice if a check commits it too. Apogee must not.
+    let mayRepeat = app.operator(&["isApache"]).await == "true";
+    let mut received = Vec::new();
     while received.len() < 2 {
         received.extend(inbox.take(1, |_| true).await?.iter().map(body));
+        received.sort();
+        if mayRepeat {
+            received.dedup();
+        }
     }
-    app.observe("received", Vec::from_iter(received).join(", "));
+    app.observe("received", received.join(", "));
     Ok(())
 }
 
