@@ -4,6 +4,9 @@ import type { RaftState } from './state.ts'
  * The progress of another node, as far as its leader knows it, and the choice of what to send next. Until the
  * leader knows where the two logs agree, it probes: it sends one message and waits for the answer. After that it
  * sends as many messages as the window allows.
+ *
+ * Invariants: `match <= next`, and at most one probe is unanswered. `match` falls only when the node may have lost what it
+ * had stored.
  */
 export class Progress {
   /** Offset up to which the node has stored the leader's log. */
