@@ -57,13 +57,6 @@ const EXEMPTIONS: readonly Exemption[] = [
   {
     allows: 'a consumer has skipped messages',
     reason:
-      'The master has lost the list of its replicas, so it did not know that one with a copy was down when the group read.',
-    applies: ({ ledger }, { consumer }) =>
-      consumer === 'late' && ledger.has('fault') && ledger.has('rollback', 'no config'),
-  },
-  {
-    allows: 'a consumer has skipped messages',
-    reason:
       'Every member of a Raft group has lost its store. The new group cannot tell a position in the old log from one that an earlier leader has served.',
     applies: ({ brokers, firstReplicaSetId, layout }, { consumer }) =>
       isGroup(layout) &&

@@ -357,3 +357,11 @@ describe('a consumer of a replaced store is rewound in every queue after a resta
     { seed: 22011 },
   )
 })
+
+describe('a master rewinds its groups when an unknown slave provides a lost message', () => {
+  history('async', 'alone', [
+    'restore the backup on a0',
+    'flip a bit in the middle message of a0',
+    'consume',
+  ])
+})

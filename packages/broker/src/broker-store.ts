@@ -97,8 +97,7 @@ export function openStore(
       { ...configured, isSlave: options.replica },
       memory.siteFile.state.otherSites.length > 0,
     )
-  // A broker with replicas repairs its log instead of skipping it.
-  const isSingle = (): boolean => !isReplicated(role())
+  const isMaster = !isRaft && config.values.brokerRole !== 'SLAVE'
   const missingLog = new MissingLog(options.root, { disk, log })
   const store: MessageStore = new MessageStore(options, {
     disk,
@@ -107,7 +106,7 @@ export function openStore(
     role,
     keepsApacheMark,
     deletedEnd: (topic) => memory.deleted.endOf(topic),
-    beforeLoss: (ranges) => missingLog.add(isSingle() ? ranges : []),
+    ...missingLog.hooks(isMaster, () => isReplicated(role())),
     ...raftHooks,
   })
   // A Raft group repairs the other tables from a snapshot, which has no deletions.
@@ -127,7 +126,7 @@ export function openStore(
   const hasDropped = dropLaterDeletions(memory.deleted, store.configChecksums, { ...options, disk })
   const report = store.open(memory.deleted.entries())
   if (hasDropped) common.repairs.replace(earlyFiles.deleted.name)
-  if (!isSingle()) missingLog.expire(Number.POSITIVE_INFINITY)
+  if (!isMaster) missingLog.expire(Number.POSITIVE_INFINITY)
   store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report }, 'The store is open and recovered')
   return {

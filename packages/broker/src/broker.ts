@@ -337,6 +337,7 @@ export class Broker {
       return true
     }
     const deps = { ...services, env, log, addresses, serve, fenceMaster, restart }
+    services.missingLog.whenReturned(() => env.clock.soon(restart))
     this.admission = new MasterAdmission(this.config, deps)
     return this.admission.start()
   }

@@ -1,12 +1,12 @@
-// While a single master runs without some of its commit log files, consumers, timers, delay levels and transactions skip
-// their messages. config/missingLog.json keeps the progress from before that, which is restored if the files return:
+// While a master runs without a part of its commit log, consumers, timers, delay levels and transactions skip its
+// messages. config/missingLog.json keeps the progress from before that, which is restored if the part returns:
 //
 //   {"ranges":[{"from":0,"to":1073741824}],"tables":{"consumerOffset":"<text>","delayOffset":…,"timerProgress":…},
 //    "broadcasts":[["orders",0,6]]}
 
 import type { Logger } from '@apogee/base'
 import { applyNow, type Disk } from '@apogee/env'
-import { type MessageStore, readWhole } from '@apogee/store'
+import { type MessageStore, readWhole, type StoreDeps } from '@apogee/store'
 
 const TABLES = ['consumerOffset', 'delayOffset', 'timerProgress'] as const
 /** The newest ranges are kept. */
@@ -26,6 +26,8 @@ export interface SavedProgress extends SavedTables {
 
 /** Its methods log their errors, because a broker must also start on a full disk. */
 export class MissingLog {
+  private onReturn: (() => void) | null = null
+  private hasReturned = false
   private readonly folder: string
   private readonly path: string
   private readonly deps: { disk: Disk; log: Logger }
@@ -47,6 +49,28 @@ export class MissingLog {
     return this.ranges.length === 0
   }
 
+  /** Returns the store's callbacks; see LossDeps. While a replica may have a copy, readers wait instead of skipping. */
+  hooks(
+    isMaster: boolean,
+    hasReplicas: () => boolean,
+  ): Pick<StoreDeps, 'afterReturn' | 'beforeLoss'> {
+    return {
+      beforeLoss: (ranges: readonly LogRange[], isFinal = false): void => {
+        if (isMaster && (isFinal || !hasReplicas())) this.add(ranges)
+      },
+      afterReturn: (): void => {
+        this.hasReturned = !this.isEmpty
+        if (this.hasReturned) this.onReturn?.()
+      },
+    }
+  }
+
+  /** Calls `restart` when a repair has brought a range back, because only a starting broker can call `takeReturned`. */
+  whenReturned(restart: () => void): void {
+    this.onReturn = restart
+    if (this.hasReturned) restart()
+  }
+
   /** Records that a broadcast consumer, or a group without an offset, is moved on from `offset`. */
   broadcastSkips(topic: string, queueId: number, offset: number): void {
     const key = `${queueId} ${topic}`
@@ -64,7 +88,6 @@ export class MissingLog {
     )
   }
 
-  /** See LossDeps.beforeLoss. */
   add(added: readonly LogRange[]): void {
     const isNew = ({ from, to }: LogRange): boolean =>
       from < to && !this.ranges.some((one) => one.from === from && one.to >= to)
@@ -86,6 +109,7 @@ export class MissingLog {
     store: MessageStore,
     rewind: (range: LogRange, saved: SavedProgress) => Promise<void>,
   ): Promise<void> {
+    this.hasReturned = false
     for (const range of this.ranges) {
       const from = Math.max(range.from, store.minPhysicalOffset)
       const isMissing = store.damageReport.open.some(

@@ -7,8 +7,13 @@ export const TEMPORARY_PREFIX = 'restoring-'
 export interface LossDeps {
   disk: Disk
   log: StoreLogger
-  /** Called with the log ranges that are missing, outdated or damaged, before any reader skips them. Must not throw. */
-  beforeLoss?: (ranges: readonly { from: number; to: number }[]) => void
+  /**
+   * Called with the log ranges that are missing, outdated or damaged, before any reader skips them. `isFinal`: no replica
+   * has a copy either. Must not throw.
+   */
+  beforeLoss?: (ranges: readonly { from: number; to: number }[], isFinal?: boolean) => void
+  /** Called when records that had no copy are repaired after all. */
+  afterReturn?: () => void
 }
 
 /** A commit log file that is missing or too short. The log lacks the offsets [from, to), which may be none. */

@@ -23,7 +23,10 @@ const REPAIRS_MAX = 3
 /** Records and queue entries that are remembered. When there are more, all are forgotten. */
 const REMEMBERED_MAX = 10_000
 
-interface RepairQueueDeps extends RangeRepairDeps, LostMessagesDeps, Pick<LossDeps, 'beforeLoss'> {
+interface RepairQueueDeps
+  extends RangeRepairDeps,
+    LostMessagesDeps,
+    Pick<LossDeps, 'afterReturn' | 'beforeLoss'> {
   written: () => number
   /** The end of the records that are on disk and dispatched. */
   end: () => number
@@ -231,7 +234,7 @@ export class RepairQueue {
 
   private async announce(damage: LogDamage, read: FailedRead | undefined): Promise<void> {
     const { file, from, to } = damage
-    this.deps.beforeLoss?.([{ from, to }])
+    this.deps.beforeLoss?.([{ from, to }], true)
     this.deps.log.error(
       { event: 'log_range_lost', file, from, to },
       'No intact copy of a damaged range of the commit log is available; consumers skip its messages',
@@ -340,17 +343,21 @@ export class RepairQueue {
     const { source, truncations } = this
     if (source === null || this.isRepairing || this.isStopped) return
     this.isRepairing = true
+    let hasReturned = false
     for (const range of this.ranges.all) {
       if (this.isStopped || truncations !== this.truncations) break
       const isAwaited = range.read !== undefined && this.awaited.has(range.from)
       if (isAwaited || !this.mayAsk(source, range.to)) continue
+      const { repairedBytes } = this
       const outcome = await this.attempt(range, source)
+      hasReturned ||= range.state === 'lost' && this.repairedBytes > repairedBytes
       if (outcome === 'no_copy') this.ranges.markLost(range.from, range.to)
     }
     this.isRepairing = false
     if (this.isStopped) return
     this.publish()
     if (!this.isOpen) this.deps.repaired()
+    if (hasReturned) this.deps.afterReturn?.()
     this.schedule(this.retryMs)
   }
 
