@@ -6,7 +6,7 @@ const ISOLATION: Detector = {
   error: /got a foreign message|got a message of the user/,
 }
 
-/** Missing checks of access control that a test must find, usually sim/access/isolation.test.ts. */
+/** Planted bugs that remove an access control check. A test must detect each, usually sim/access/isolation.test.ts. */
 export const ACCESS_BUGS: readonly PlantedBug[] = [
   {
     name: 'stored-topic-unchecked',

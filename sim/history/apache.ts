@@ -13,14 +13,14 @@ export function runApache(volume: Volume, deletedTopic: string | null): void {
     const table = parse(volume.read(path).toString())
     if (name === 'delayOffset') table['offsetTable'] ??= {}
     if (name.endsWith('Offset')) delete table['dataVersion']
-    // It keeps the offsets of a deleted topic.
+    // Apache's broker keeps the offsets of a deleted topic.
     if (name === 'topics' && deletedTopic !== null) delete table['topicConfigTable']?.[deletedTopic]
     const text = JSON.stringify(
       table,
       (key, value: unknown) => (UNKNOWN_FIELDS.has(key) ? undefined : value),
       '\t',
     )
-    // It saves the offsets every few seconds, so the earlier version has the same text.
+    // Apache's broker saves the offsets every few seconds, so the .bak file has the same content.
     for (const file of [`${path}.bak`, path])
       volume.write(file, Buffer.from(text.replace(/"(\d+)":/g, '$1:')))
   }

@@ -18,7 +18,7 @@ const TIMEOUT_MS = 4000
 const PULLS_MAX = 40
 const LARGE_BYTES = 15_000
 const { PULL_NOT_FOUND, SLAVE_NOT_AVAILABLE, SUCCESS } = ResponseCode
-/** One `send` step, which fills two thirds of a log file. */
+/** The messages of one `send` step. They fill two thirds of a log file. */
 const BATCH = [
   { topic: 'rare', bytes: 0, properties: '' },
   { topic: 'orders', bytes: 0, properties: '' },
@@ -39,7 +39,7 @@ export class Client {
     this.client = new RemotingClient({}, { env: scene.world.host(host).boot(), log: silentLogger })
   }
 
-  /** Resolves to null without a response. */
+  /** Resolves to null if there is no response. */
   ask({ node }: Server, request: ClientRequest): Promise<Response | null> {
     return this.client.invoke(node.address, request, TIMEOUT_MS).catch(() => null)
   }
@@ -122,8 +122,8 @@ export class Producer extends Client {
 
 /**
  * - `prompt`: a push consumer that reads after every step.
- * - `late`: a push consumer that first reads after the last step, before the operator brings everything back.
- * - `push`, `lite`, `broadcast`: these keep their offsets in memory, and only know the first site until the end.
+ * - `late`: a push consumer that first reads after the last step, before the operator repairs the cluster.
+ * - `push`, `lite`, `broadcast`: these keep their offsets in memory, and use only site `a` until the final check.
  * - `restarted`: a push consumer that always resumes from its committed offset.
  */
 export const CONSUMER_KINDS = ['prompt', 'late', 'restarted', 'push', 'lite', 'broadcast'] as const

@@ -1,4 +1,4 @@
-// The gate's slice of the enumeration. `npm run histories` runs the full depth.
+// The subset of the enumeration that runs in the CI gate. `npm run histories` runs the full depth.
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Failure } from '../hunt.ts'

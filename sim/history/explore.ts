@@ -19,13 +19,13 @@ export interface Start {
 
 export interface Totals {
   histories: number
-  /** The distinct states among those that the histories have reached. */
+  /** The number of distinct states that the histories have reached. */
   states: number
 }
 
 /**
- * A state has 50 to 200 possible steps, so a second one of any kind is affordable only on one server. Deeper enumerations
- * combine a few kinds with sends, consumption and starts.
+ * A state has 50 to 200 possible steps, so depth 2 with all kinds of steps is affordable only for a single server. The
+ * other entries combine a few kinds with COMMON_KINDS.
  */
 const DEEPER: readonly (readonly [starts: RegExp, depth: number, kinds?: string[]])[] = [
   [/^single (?:filled|aged)$/, 2],
@@ -67,7 +67,7 @@ export async function enumerate(
   const known = new Set<string>()
   const isIncluded = (text: string, isLast: boolean): boolean => {
     const { kind } = stepsOf(layout).get(text)!
-    // Such a step only prepares the next one.
+    // A crash step takes effect only in a later step.
     if (kind === 'crash') return !isLast && kinds?.includes(kind) === true
     return kinds === undefined || [...COMMON_KINDS, ...kinds].includes(kind)
   }
@@ -108,7 +108,7 @@ async function* inOrder(
   for (const one of running) yield await one
 }
 
-/** Runs seeds until the time is up, also after a failure. Resolves to their number. */
+/** Runs seeds until the time is up, even after a failure. Resolves to the number of seeds run. */
 export async function sample(
   pool: Runner,
   firstSeed: number,

@@ -16,9 +16,9 @@ export class History {
   readonly oracle: Oracle
   readonly producer: Producer
   readonly consumers: readonly Consumer[]
-  /** The side that the operator keeps when the product offers a choice. */
+  /** Whether the operator resolves a divergence by keeping the master's log. */
   readonly keepsMaster: boolean
-  /** The broker names whose standby the operator has promoted to keep its side. */
+  /** The broker names whose standby the operator has promoted in order to keep the standby's log. */
   readonly switchedNames: Set<string> = new Set()
 
   constructor(scene: Scene, keepsMaster: boolean) {
@@ -29,7 +29,7 @@ export class History {
     this.consumers = CONSUMER_KINDS.map((kind) => new Consumer(scene, kind))
   }
 
-  /** Of two histories with the same state, only one is continued. It ignores times, IDs and rebuilt files. */
+  /** A hash of the state, ignoring times, IDs and rebuilt files. Of histories with equal hashes, only one is continued. */
   get state(): string {
     const { consumers, oracle, scene } = this
     const servers = scene.servers.map((server) => {
@@ -90,13 +90,13 @@ export class History {
 
   async consume(): Promise<void> {
     await this.consumer('restarted').consume(false)
-    // The commits of the others cause a further save, so that the offset table's earlier version has this one.
+    // Wait for this commit to be saved. The other consumers' commits then move it into the offset table's .bak file.
     await this.scene.sleep(SAVE_MS)
     for (const kind of ['push', 'lite', 'broadcast'] as const)
       await this.consumer(kind).consume(false)
   }
 
-  /** Runs a change of a store for which the servers are not to blame. */
+  /** Runs an external change to a store. The oracle does not blame the servers for the messages that it destroys. */
   async byOperator(change: () => Promise<void> | void): Promise<void> {
     this.oracle.checkConservation()
     await change()

@@ -13,7 +13,7 @@ export const LAYOUTS: readonly Layout[] = TOPOLOGIES.flatMap((one) => [
 ])
 export const LOG_FILE_BYTES = 65_536
 
-/** Small files give a store several of each kind. Everything that decides about a message has its default. */
+/** Small file sizes give a store several files of each kind. Settings that affect message safety keep their defaults. */
 export const SETTINGS: Values = {
   mappedFileSizeCommitLog: LOG_FILE_BYTES,
   mappedFileSizeConsumeQueue: 20 * 16,
@@ -91,7 +91,7 @@ function rolesOf(topology: Topology): Values[] {
     enableDLegerCommitLog: true,
     dLegerPeers: ids.map((id, index) => `${id}-${hostOf('a', index)}:40911`).join(';'),
     dLegerSelfId,
-    // Steps name servers, so the first leader must be known.
+    // Steps refer to servers by name, so the first leader must be predictable.
     preferredLeaderId: 'n0',
     ...(topology === 'witness' && { dLegerWitnesses: 'n2' }),
   }))
@@ -110,7 +110,7 @@ export function preparedStates(layout: Layout): Map<string, readonly string[]> {
   if (isPair(layout)) states.set('alone', [...filled, 'stop a1', 'restart a0'])
   if (isPair(layout)) states.set('promoted', [...filled, 'promote a1'])
   if (hasStandby(layout)) {
-    // Only the first site has several servers, which can lack a quorum as standbys.
+    // Only site `a` has several servers, so a standby can lack a quorum only after a switch to `b`.
     if (isGroup(layout) || topologyOf(layout) === 'sync')
       states.set('switched', [...filled, 'switch to b', 'send'])
     const lagging = [...filled, 'cut the link between the sites', 'send', 'consume']

@@ -1,35 +1,36 @@
-// The record of what applications were told, and of what the operator did that limits the servers' knowledge.
+// Records what the applications were told, and the operator's actions that limit what the servers can know.
 
-/** `rare` has so few messages that one damaged place can hold the first or the last of them. */
+/** `rare` has so few messages that a single damaged range can contain its first or last message. */
 export const TOPICS = ['orders', 'rare'] as const
 
 export interface Sent {
-  /** `m` and a number. */
+  /** `m` followed by a number. */
   readonly name: string
   readonly brokerName: string
   readonly topic: string
   isAcknowledged: boolean
   /** Retention may delete it. */
   isExpired: boolean
-  /** Its topic was deleted. `doubtful`: the operator has since given up a store that knew of the deletion. */
+  /** Whether its topic was deleted. `doubtful`: the deletion may have missed this message, or may have been lost since. */
   deletion: 'none' | 'certain' | 'doubtful'
 }
 
 /**
  * - `fault`: a file was damaged, deleted, hidden or replaced by an older one.
- * - `gap`: such a file was a part of the commit log.
- * - `unmounted`: a broker has run without its commit log, which has returned later.
+ * - `gap`: a `fault` affected the commit log.
+ * - `unmounted`: a broker has run without its commit log, which was mounted again later.
  * - `older log`: an older copy of the commit log has replaced the current one.
- * - `older offsets`, `no config`: the offset table was replaced by an older one, and the folder of the tables was deleted.
- * - `forgotten`: such a file was another one, and had no equal copy beside it.
+ * - `older offsets`: the offset table was replaced by an older one.
+ * - `no config`: the config folder was deleted.
+ * - `forgotten`: a `fault` affected a file outside the commit log that had no identical .bak file.
  * - `rollback`: a whole store was replaced by an empty or older one.
- * - `failover`: a replica or site took over that may have lagged.
- * - `promotion`: that was a site.
+ * - `failover`: a replica or site that may have lagged took over.
+ * - `promotion`: a `failover` to the other site.
  * - `replica commit`: a consumer has committed an offset at a broker that was not the master.
  * - `emptied`: the operator has deleted the logs of all brokers.
  * - `kill`: a server ended without saving its tables.
  * - `early retention`: the operator has shortened the retention of one broker.
- * - `short standby`: that broker was a standby.
+ * - `short standby`: `early retention` on a standby.
  */
 export type Circumstance =
   | 'fault'

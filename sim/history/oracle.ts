@@ -1,4 +1,4 @@
-// The rules that every history must keep. They read disks, responses and findings, and know nothing of the mechanisms.
+// The invariants of every history. The checks use disks, responses and findings, and do not depend on the implementation.
 import { Breach } from '@apogee/base/testing/breach'
 import type { Consumer } from './applications.ts'
 import { isExempt, type Violation } from './exemptions.ts'
@@ -9,13 +9,13 @@ import { ROOT } from './volume.ts'
 const NAMES_SHOWN = 8
 
 export class Oracle {
-  /** The messages that had an intact copy when the operator last touched a store, or were acknowledged since. */
+  /** The messages that had an intact copy at the last conservation check or store change. */
   private stored = new Set<string>()
   /** The messages whose last copy the operator or a disk has destroyed. */
   private readonly destroyed = new Set<string>()
-  /** Like `destroyed`, with those that have returned since. */
+  /** Every message that has ever been in `destroyed`, even if a copy has reappeared since. */
   private readonly onceDestroyed = new Set<string>()
-  /** The messages that have reached their topic. The record in which one has waited no longer counts as a copy. */
+  /** The messages that have reached their topic. Their records in a system topic no longer count as copies. */
   private readonly delivered = new Set<string>()
   private isLossUnreported = false
   private readonly scene: Scene
@@ -32,7 +32,7 @@ export class Oracle {
     )
   }
 
-  /** Rule 1: the servers destroy no last copy. */
+  /** Rule 1 of docs/internals/simulator.md: no server destroys the last copy of a message. */
   checkConservation(): void {
     this.stored = this.copies()
     const lost = this.scene.ledger.protectedMessages.filter(
@@ -110,7 +110,7 @@ export class Oracle {
       // A standby must have the whole log. A slave may keep less, as long as no group needs the rest.
       if (replica.hasExpiredEarly && replica.site === master.site) continue
       const [own, masters] = [replica, master].map((one) => this.inLog(one))
-      // A full disk has no room to repair its first files. That is a finding only while a group needs their messages.
+      // A replica with a full disk cannot repair its first files. That is a violation only for unconsumed messages.
       const isNeeded = (name: string): boolean => !replica.hadFullDisk || !consumed.has(name)
       const lacking = protectedMessages.filter(
         ({ name }) => masters!.has(name) && !own!.has(name) && isNeeded(name),
@@ -123,7 +123,7 @@ export class Oracle {
     }
   }
 
-  /** Rule 2. */
+  /** Rule 2: a consumer skips no served message, and loses no committed offset. */
   checkConsumer({ kind, received, rewound }: Consumer, served: ReadonlySet<string>): void {
     const skipped = this.scene.ledger.protectedMessages.filter(
       ({ name }) => served.has(name) && !received.has(name),

@@ -3,7 +3,7 @@ import { LAYOUTS, type Layout, preparedStates } from './layouts.ts'
 import { stepsOf } from './steps.ts'
 
 const STEPS = 10
-/** A history draws its steps from so many kinds, besides those of the applications and starts. */
+/** How many kinds of steps a history draws at random, in addition to COMMON_KINDS and one of `stop` and `process`. */
 const KINDS = 4
 /** Every history can have steps of these kinds. */
 export const COMMON_KINDS: readonly string[] = ['send', 'consume', 'start']
@@ -14,12 +14,12 @@ export interface Plan {
   readonly layout: Layout
   /** The name of a prepared state. */
   readonly from: string
-  /** The side that the operator keeps when the product offers a choice. */
+  /** Whether the operator resolves a divergence by keeping the master's log. */
   readonly keepsMaster: boolean
   readonly steps: readonly string[]
 }
 
-/** Draws few kinds of steps and one main victim, because faults that interact are rare among uniformly drawn steps. */
+/** Draws a few kinds of steps and favors one server, because uniformly drawn steps rarely produce faults that interact. */
 export function drawPlan(seed: number): Plan {
   const prng = new Prng(seed)
   const pick = <T>(all: readonly T[]): T => all[prng.below(all.length)]!
@@ -47,7 +47,7 @@ export function drawPlan(seed: number): Plan {
   }
 }
 
-/** Keeps the steps with these indexes, or all. */
+/** Keeps only the steps with these indexes, or all steps if `only` is undefined. */
 export function withOnly(plan: Plan, only: readonly number[] | undefined): Plan {
   return { ...plan, steps: plan.steps.filter((_, index) => only?.includes(index) ?? true) }
 }

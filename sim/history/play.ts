@@ -8,7 +8,7 @@ import { checkSites } from './site-oracle.ts'
 import { stepsOf } from './steps.ts'
 import { mount } from './store-steps.ts'
 
-/** The operator follows advice, or waits, at most this often. That outlasts the longest pause between two repairs. */
+/** The maximum rounds of following advice or waiting. Together they outlast the longest pause between two repairs. */
 const ADVICE_ROUNDS = 60
 
 /** The texts of the steps that are possible now. */
@@ -29,7 +29,7 @@ export async function perform(history: History, text: string): Promise<boolean> 
   await checkSites(history)
   await history.consumer('prompt').consume(false)
   oracle.checkConservation()
-  // A later restart may clear the finding.
+  // Run doctor now, because a later restart may clear the finding.
   if (oracle.awaitsReport) oracle.checkFindings(await doctor(history))
   return true
 }
@@ -75,7 +75,7 @@ export async function finish(history: History): Promise<void> {
   for (const server of scene.brokers) await followOfflineAdvice(history, server)
 }
 
-/** Rule 5. */
+/** Rule 5: following the advice resolves every finding. */
 async function followAllAdvice(history: History, hasChanged = true): Promise<void> {
   const { oracle, scene } = history
   for (let round = 0; ; round++) {

@@ -17,11 +17,11 @@ import { Server } from './server.ts'
 const POLL_MS = 100
 const DAY_MS = 86_400_000
 const GRACE_MS = 1000
-/** A start waits for missing slaves for 30 s, and can do so twice. */
+/** A starting broker waits 30 s for missing slaves, and can do so twice. */
 const START_MS = 70_000
 /** Replicas copy the tables, and brokers save them, within this time. */
 const QUIET_MS = 2500
-/** An election, and the registration of its winner. */
+/** The time for an election and for the new leader to register. */
 const ELECTION_MS = 5000
 
 /** The servers of one history, with the operator's tools. */
@@ -40,7 +40,7 @@ export class Scene extends ServerWorld {
   apacheRuns = 0
   /** The names of the links that are cut. */
   readonly cuts: Set<string> = new Set()
-  /** The faults that keep a server from accepting sends, by its name. */
+  /** The faults that keep a server from accepting sends, keyed by server name. */
   readonly hindrances: Map<string, { cause: 'disk' | 'permission'; end: () => Promise<void> }> =
     new Map()
   /** Another cluster with the same names. */
@@ -82,7 +82,7 @@ export class Scene extends ServerWorld {
     return [`${nameServerOf(site)}:${NAMESRV_PORT}`]
   }
 
-  /** Returns the tool of an operator who reaches both sites. */
+  /** Returns an admin client for the site, on a host that can reach both sites. */
   admin(site: SiteName): Admin {
     if (!this.admins.has(site)) {
       const env = this.world.host(site === 'a' ? '10.9.1.1' : '10.9.1.2').boot()
@@ -113,7 +113,7 @@ export class Scene extends ServerWorld {
     return true
   }
 
-  /** Lets the servers finish what they do by themselves. */
+  /** Waits for starts, elections and replication to settle. */
   async calm(): Promise<void> {
     const hasStarted = (one: Server): boolean => one.isDown || one.isUp
     const hasMaster = (name: string): boolean =>
@@ -147,7 +147,7 @@ export class Scene extends ServerWorld {
     if (!wasDown) server.resume()
   }
 
-  /** Lets every broker make a pass of its scrub, instead of waiting for days. */
+  /** Makes every broker complete a scrub pass now, instead of waiting for days. */
   async scrub(): Promise<void> {
     const { clock } = this.world
     const beganMs = clock.wallMs()

@@ -66,7 +66,7 @@ describe('a switch back after a disaster skips nothing', () => {
   history('raft+standby', 'after a disaster', ['start a0', 'start a1', 'switch to a'])
 })
 
-describe('offsets and deletions stay', () => {
+describe('committed offsets and topic deletions are preserved', () => {
   history('single', 'filled', ['unmount the log of a0', 'consume', 'check the store of a0'])
   history('async', 'degraded', ['consume', 'stop a0', 'zero config/consumerOffset.json of a0'])
   history('single', 'filled', ['delete the topic on Apache'])
@@ -109,7 +109,7 @@ describe('offsets and deletions stay', () => {
   ])
 })
 
-describe('an intact or emptied store is not reported', () => {
+describe('no damage is reported for an intact or emptied store', () => {
   history('async', 'filled', ['run on Apache', 'run on Apache'])
   history('single', 'filled', ['empty the test cluster'])
   history('single+standby', 'filled', ['empty the test cluster', 'restart all'])
@@ -156,7 +156,7 @@ describe('offsets are bounded after the queues of a deleted topic were removed',
   history('single', 'aged', ['kill a0', 'put back the older commitlog of a0'])
 })
 
-describe('reads that hang skip nothing, and are not taken for damage', () => {
+describe('hanging reads skip no message, and are not mistaken for damage', () => {
   history('single', 'filled', ['restart a0, and consume while reads of its consumequeue hang'])
   history('async', 'filled', ['restart a0, and consume while reads of its commitlog hang'])
 })
@@ -245,7 +245,7 @@ describe('standby resend reports the records that a former primary lost after th
   )
 })
 
-describe('a primary without its site.json names the latest switch to its slave', () => {
+describe('a primary without its site.json tells its slave about the latest switch', () => {
   history(
     'async+standby',
     'alone',
@@ -290,7 +290,7 @@ describe('a restored backup beside an older member is reported as a divergence',
   )
 })
 
-describe('a member that has more than an accepted loss is replaced', () => {
+describe('a member that still has records whose loss was accepted is replaced', () => {
   history(
     'witness',
     'degraded',

@@ -13,7 +13,7 @@ export class Server extends BrokerProcess {
   /** The error with which the last start failed. */
   refusal: { readonly code: string; readonly message: string } | null = null
   isDown = false
-  /** Stands for the inode of the file `lock`, which a copy of the store does not keep. */
+  /** Simulates the inode of the file `lock`, which changes when the store is copied. */
   lockId: string
   /** A snapshot of the volume. */
   snapshot: { readonly volume: Volume; readonly lockId: string } | null = null
@@ -26,9 +26,9 @@ export class Server extends BrokerProcess {
   /** How often the operator has replaced the whole store, or its commit log. */
   rollbacks = 0
   hadFullDisk = false
-  /** The next start is killed when it has saved this many files; 0 for never. */
+  /** Kills the server during its next start, after it has saved this many files. 0 disables this. */
   savesBeforeCrash = 0
-  /** The save after which a start was last killed. */
+  /** The number of saves after which the server was last killed during a start. */
   crashedAfter = 0
   private readonly log: (text: string) => void
   private locks = 0

@@ -1,4 +1,4 @@
-// The rules of a cluster with two sites. Like the others, they know nothing of the mechanisms.
+// The invariants of a cluster with two sites. Like those in oracle.ts, they do not depend on the implementation.
 import type { Consumer, Producer } from './applications.ts'
 import { isGroup, type SiteName, topologyOf } from './layouts.ts'
 import { TOPICS } from './ledger.ts'
@@ -6,7 +6,7 @@ import type { Oracle } from './oracle.ts'
 import type { Scene } from './scene.ts'
 import type { Server } from './server.ts'
 
-/** The name of the message of another cluster. */
+/** The name of the message that is sent to the unrelated cluster. */
 export const FOREIGN_MESSAGE = 'm0'
 /** A standby needs this long to notice a silent link, and to ask its primary again. */
 const NOTICE_MS = 6000
@@ -22,13 +22,13 @@ function saysReady({ services }: Server): boolean {
   return services?.siteFile.isStandby === true && services.site.status()?.notReady?.length === 0
 }
 
-/** No broker knows of the slower group before its first read. */
+/** Returns what the slowest known group has consumed. Brokers do not know `restarted` before its first read. */
 function consumedIn(history: History): string[] {
   const slower = [...history.consumer('restarted').received]
   return slower.length > 0 ? slower : [...history.consumer('prompt').received]
 }
 
-/** A standby that says "ready" is ready, and neither cluster affects the other. */
+/** Checks that a standby that reports "ready" can take over, and that unrelated clusters do not affect each other. */
 export async function checkSites(history: History): Promise<void> {
   const { oracle, scene } = history
   // A standby needs only the unconsumed messages.
@@ -62,7 +62,7 @@ function flawOf({ oracle, scene }: History, standby: Server): string | null {
   )
   // Damage is found only when it is read.
   if (lacking !== undefined && !scene.ledger.has('fault')) return `lacks ${lacking.name}`
-  // A promoted slave can know less than the standby.
+  // A promoted slave can have older topics and offsets than the standby.
   const isOutdated = (topic: string): boolean => {
     const [mine, theirs] = [standby, master].map(({ services }) =>
       services!.topics.select(topic) === undefined
@@ -108,7 +108,7 @@ export async function checkSwitch(
   if (await run()) {
     for (const name of scene.brokerNames) {
       const [master, rival] = [site, otherThan(site)].map((one) => scene.masterOf(name, one))
-      // A name that was at this site already was not switched.
+      // Skip broker names whose master was already at this site.
       if (before.includes(`${name} at ${site}`)) continue
       if (rival !== undefined || master === undefined || !(await producer.send(master, 1)))
         oracle.violate(

@@ -107,7 +107,7 @@ function recoverySteps(site: SiteName): Step[] {
   ]
 }
 
-/** Each makes a standby unable to take over. */
+/** Returns steps that each make a standby unable to take over. */
 function unreadySteps(name: string): Step[] {
   const isPossible = ({ scene }: History): boolean =>
     scene.server(name).services?.siteFile.isStandby === true && !scene.hindrances.has(name)
@@ -151,7 +151,7 @@ function unreadySteps(name: string): Step[] {
     {
       text: `shorten the retention of ${name} for a while`,
       kind: 'unready',
-      // Without another copy, this would be the operator's loss.
+      // Only without earlier faults: otherwise this could delete the last copy, through no fault of the servers.
       isPossible: (history) => isPossible(history) && history.scene.ledger.circumstances.size === 0,
       async perform(history) {
         const { scene } = history

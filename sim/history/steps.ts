@@ -102,7 +102,7 @@ const CLUSTER_STEPS: readonly Step[] = [
     isPossible: isWhole,
     async perform({ scene }) {
       for (const server of scene.servers) server.takeSnapshot()
-      // The folder takes no backup of another replica set, and then keeps the earlier one.
+      // A backup of another replica set is rejected, and the folder keeps the earlier backup.
       await scene.backups.start().catch(({ message }: Error) => scene.trace.add('backup', message))
     },
   },
@@ -142,7 +142,7 @@ const CLUSTER_STEPS: readonly Step[] = [
   {
     text: 'wait for 11 minutes',
     kind: 'wait',
-    // Longer than any wait for a replica. The heartbeats of a Raft group would take most of the explorer's time.
+    // The wait exceeds every timeout for a replica. Raft groups are excluded: their heartbeats are too slow to simulate.
     isPossible: ({ scene }) =>
       !isGroup(scene.layout) &&
       scene.world.clock.monotonicMs() < HOUR_MS / 3 &&
@@ -216,7 +216,7 @@ function processSteps(name: string, hasPeers: boolean): Step[] {
   ]
 }
 
-/** After a restart, the messages are read from the disk. */
+/** Restarts the server first, so that the messages are read from the disk. */
 function stallStep(name: string, folder: string, how: string): Step {
   return {
     text: `restart ${name}, and consume while reads of its ${folder} ${how}`,
@@ -240,7 +240,7 @@ function stallStep(name: string, folder: string, how: string): Step {
   }
 }
 
-/** A start saves its conclusions one file at a time. These steps act only together with a later one. */
+/** A starting broker saves its state one file at a time. These steps take effect when a later step starts the broker. */
 function crashSteps(name: string): Step[] {
   return Array.from({ length: SAVES_OF_A_START }, (_, index) => ({
     text: `kill the next start of ${name} after save ${index + 1}`,
@@ -255,7 +255,7 @@ function crashSteps(name: string): Step[] {
   }))
 }
 
-/** "A master is lost for good". The old master stays down, and starts as a slave later. */
+/** Follows "A master is lost for good" in the manual. The old master stays down, and starts as a slave later. */
 function promotion(name: string): Step {
   return {
     text: `promote ${name}`,
@@ -277,7 +277,7 @@ function promotion(name: string): Step {
 const APACHE_STEPS: readonly Step[] = [null, 'orders'].map((topic) => ({
   text: topic === null ? 'run on Apache' : 'delete the topic on Apache',
   kind: 'apache',
-  // The manual asks for repaired stores, and for slaves that have caught up.
+  // The manual requires repaired stores and caught-up slaves before a rollback to Apache.
   isPossible: (history) =>
     isWhole(history) && !history.scene.ledger.has('fault', 'rollback', 'failover', 'emptied'),
   async perform(history) {

@@ -97,7 +97,7 @@ const hasSnapshot = ({ snapshot, unmounted }: Server): boolean =>
 const isMounted = ({ unmounted }: Server): boolean => unmounted === null
 const hasLog = ({ volume }: Server): boolean => volume.logFiles.length > 0
 
-/** "Files were missing, and are back": the operator keeps the log files that the broker has created meanwhile. */
+/** Follows "Files were missing, and are back" in the manual: keeps the log files that the broker has created meanwhile. */
 export function mount(server: Server): void {
   const { unmounted, volume } = server
   if (unmounted === null) return

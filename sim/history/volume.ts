@@ -21,7 +21,7 @@ export interface StoredMessage {
   readonly name: string
   readonly path: string
   readonly position: number
-  /** The record waits in a system topic, from which the broker delivers a copy. */
+  /** Whether the record is in a system topic, from which the broker later delivers a copy. */
   readonly isWaiting: boolean
 }
 

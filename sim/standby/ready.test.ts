@@ -1,4 +1,4 @@
-// A standby that says "ready" is ready, and a planned switch leaves one writable site or changes nothing.
+// A standby that reports "ready" can take over, and a planned switch leaves one writable site or changes nothing.
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { topicRequest } from '@apogee/broker/testing'
 import { ApogeeRequestCode, NotReady, RequestCode, ResponseCode } from '@apogee/protocol'
@@ -10,7 +10,7 @@ import { SimSite, statusOf } from './sites.ts'
 const HOUR_MS = 3_600_000
 const SMALL_FILES = { values: { mappedFileSizeCommitLog: 65_536, maxMessageSize: 20_000 } }
 
-/** Both the command and the standby refuse, and the primary continues. */
+/** Asserts that both the command and the standby refuse the switch, and that the primary still accepts sends. */
 async function refusesSwitch(scene: Scene, code: string): Promise<void> {
   await scene.notReady(code)
   await rejects(scene.admin(scene.b).standby.switch(), new RegExp(`nothing was switched.*${code}`))
@@ -366,7 +366,7 @@ for (const shape of ['master', 'raft'] as const)
       const master = await scene.ready()
       scene.cut()
       await scene.sleep(5000)
-      // The promotion has a later time than the command that overrules it.
+      // Give the promotion a later timestamp than the command that overrules it.
       scene.world.clock.jumpWall(HOUR_MS)
       await scene.switchTo(scene.b, true)
       scene.world.clock.jumpWall(-HOUR_MS)

@@ -47,13 +47,13 @@ export class Scene extends Sites {
     ))!
   }
 
-  /** Returns the tool of an operator who reaches both sites. */
+  /** Returns an admin client on a host that can reach both sites. */
   admin({ nameServer }: SimSite): Admin {
     this.operator ??= this.world.host('10.9.1.1').boot()
     return Admin.connect({ namesrvAddrs: [`${nameServer}:9876`] }, this.operator)
   }
 
-  /** Waits until the standby and the master give these reasons. Without any, the standby is ready. */
+  /** Waits until the standby and the master report exactly these not-ready codes. No codes means that it is ready. */
   notReady(...codes: string[]): Promise<void> {
     const agrees = (one: BrokerProcess | undefined): boolean =>
       one !== undefined &&

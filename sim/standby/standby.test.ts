@@ -315,7 +315,7 @@ scenario(
   'master',
   async (scene) => {
     const master = await scene.ready()
-    // The tables wait for the log only if the progress of delays has changed. A write stop adds the unused levels to it.
+    // The tables wait for the log only if the delay offsets have changed. Stopping writes adds the unused delay levels.
     await scene.ask(master.node.address, sendRequest({ properties: 'DELAY\x011\x02' }, 'delayed'))
     await scene.sleep(4000)
     scene.world.network.limit(master.address, { bytesPerSecond: 200_000 }, scene.standby.address)
