@@ -18,7 +18,7 @@ await mustRun({
   timeoutMs,
 })
 
-/** Returns the arguments of `unshare` that run a script in the root. Unless it downloads, it has a network of its own. */
+/** Returns the `unshare` arguments that run a script in the chroot. Its network is isolated unless `downloads` is set. */
 function inside(script: string, downloads = false): string[] {
   const setUp = [
     'mount -t proc proc "$0/proc"',

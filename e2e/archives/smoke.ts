@@ -1,5 +1,5 @@
 // Uses an unpacked archive as a user would. Run it on the archive's own Node.js: `TOP/node/bin/node smoke.ts TOP`.
-// The release workflow runs it on machines without this repository's dependencies, so it imports only types from there.
+// The release workflow runs it without this repository's dependencies, so it imports only types from the repository.
 import { deepEqual, doesNotMatch, equal, match, notEqual, ok } from 'node:assert/strict'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -24,9 +24,9 @@ import type * as Apogee from 'apogee'
 
 const IS_WINDOWS = process.platform === 'win32'
 const TIMEOUT_MS = 180_000
-/** Some file systems confuse these names, and Windows refuses others. */
+/** Names that differ only in case, and names that Windows does not allow for files. */
 const TOPICS = ['orders', 'Orders', 'CON', 'a|b%c']
-/** A flush of so many queues goes to the disk worker. */
+/** Enough queues that a flush runs in the disk worker. */
 const QUEUES = 20
 /** Above the ports of the other suites. */
 const BASE_PORT = 31_000
@@ -124,7 +124,7 @@ function checkMessages({ namesrv }: Server): void {
 }
 
 async function server(): Promise<void> {
-  // Longer than the traditional limit of Windows.
+  // The path exceeds the MAX_PATH limit of Windows.
   const store = join('s'.repeat(150), 't'.repeat(150))
   const first = await start(store)
   await sendToAll(first.namesrv)

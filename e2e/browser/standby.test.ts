@@ -83,7 +83,7 @@ test('both sites show each other, the lag, and why a standby is not ready', asyn
   await primary.checkWidths('primary-standby-down-overview')
 })
 
-test('in a disaster, one notice has a command that works, and then the expected loss', async () => {
+test('when the primary site is down, one notice shows a working switch command and the expected loss', async () => {
   await using siteA = await startCluster({
     mode: 'multi-master',
     standby: true,

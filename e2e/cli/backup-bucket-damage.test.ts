@@ -95,7 +95,7 @@ async function assertRepair(object: string): Promise<void> {
   match(await run(CHECK), /is intact; restore points: 2$/m)
 }
 
-/** Returns a script in which rclone first runs `lines`, with the real one in $real. */
+/** Returns `script` with rclone replaced by a wrapper that first runs `lines`. $real is the path of the real rclone. */
 async function withWrapper(lines: string, script: string): Promise<string> {
   const real = await condaProgram('rclone', 'conda-s3')
   mkdirSync(join(cwd, 'wrapper'), { recursive: true })
@@ -235,7 +235,7 @@ test('a wrong password or an outage is not reported as damage', async () => {
   doesNotMatch(errors, /DAMAGED/)
 })
 
-test('a fault of rclone or of its settings is never saved as damage', async () => {
+test('a faulty or misconfigured rclone never marks a backup as damaged', async () => {
   const faults = [
     'echo Transferred: 0 B',
     'case $1 in cat) exit 0;; esac',
@@ -255,7 +255,7 @@ test('a fault of rclone or of its settings is never saved as damage', async () =
   await run(await withWrapper(cut, CHECK))
 })
 
-test('variables that would change what rclone does are named and ignored', async () => {
+test('variables that would change what rclone does are reported and ignored', async () => {
   const variables =
     'PROGRESS=true DRY_RUN=true EXCLUDE=manifest MAX_DEPTH=1 MIN_SIZE=1G CSV=true BASE64=true COUNT=1 RETRIES=0 LOG_FILE=log LOCAL_TIME_TYPE=btime'
   const names = variables.split(' ').map((one) => `RCLONE_${one}`)
@@ -280,7 +280,7 @@ for (const rclone of ['rclone', '/usr/bin/rclone']) {
   })
 }
 
-test('an index has the modification times as earlier versions of the script wrote them', async () => {
+test('an index records modification times in the same format as earlier versions of the script', async () => {
   await run(`touch -d '2028-02-29 23:59:58' local/manifest; ${UPLOAD}`)
   const index = await run('rclone cat vault:mq/indexes --include "3-*"')
   const format = "--format stp --separator ' ' --time-format unixnano"
@@ -289,7 +289,7 @@ test('an index has the modification times as earlier versions of the script wrot
     match(listed, new RegExp(`^${line.replace(/ \S+$/, '')}$`, 'm'))
 })
 
-test('files of other systems in the directory or the bucket change nothing', async () => {
+test('unrelated files in the directory or the bucket are ignored', async () => {
   await run(`for folder in $(find local bucket -type d); do
     mkdir $folder/@eaDir; touch $folder/.DS_Store $folder/._manifest $folder/Thumbs.db $folder/@eaDir/0
   done`)

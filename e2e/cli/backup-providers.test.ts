@@ -42,7 +42,7 @@ function shell(script: string): Parameters<typeof mustRun>[0] {
     NO_PROXY: 'none.invalid',
     AWS_EC2_METADATA_DISABLED: 'true',
     AWS_CA_BUNDLE: '',
-    // The mock has no TLS, without which rclone would have to hash a stream for AWS.
+    // The mock has no TLS. Without TLS, rclone would by default have to hash the streamed payload for AWS.
     RCLONE_S3_USE_UNSIGNED_PAYLOAD: 'true',
   }
   return { command: 'sh', args: ['-ec', script], cwd, env, timeoutMs: 120_000 }
@@ -105,7 +105,7 @@ for (const [version, program] of Object.entries(PROGRAMS)) {
       })
     }
 
-    test('a missing bucket is not taken for a missing backup', async () => {
+    test('a missing bucket is not mistaken for a missing backup', async () => {
       configure('Minio')
       await refused(DOWNLOAD, /^BACKUP_NOT_FOUND/m, 66)
       configure('Minio', 'misspelled')
@@ -113,7 +113,7 @@ for (const [version, program] of Object.entries(PROGRAMS)) {
       for (const script of [CHECK, DOWNLOAD]) await refused(script, /^BUCKET_NOT_FOUND/m, 66)
     })
 
-    test('a refused request names its cause, and is not saved as damage', async () => {
+    test('a refused request is reported with its cause, and does not mark the backup as damaged', async () => {
       configure('Minio')
       await mustRun(using(UPLOAD))
       const count = mock.objects.size

@@ -1,5 +1,5 @@
-// An S3 service in memory, for the addressing styles and refusals of services that tests cannot run. It is rclone's HTTP
-// proxy, so it gets every request, whatever the host. It verifies no signature.
+// An in-memory S3 service that imitates the addressing styles and errors of providers that tests cannot run. It acts as
+// rclone's HTTP proxy, so it receives the requests for every host. It does not verify signatures.
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -13,7 +13,7 @@ const MODIFIED = new Date(1_700_000_000_000)
 export interface Refusal {
   readonly status: number
   readonly code: string
-  /** By default, every request is refused. */
+  /** Selects the requests to refuse. The default is all. */
   readonly applies?: (method: string, key: string) => boolean
 }
 

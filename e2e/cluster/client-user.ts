@@ -91,7 +91,7 @@ export class ClientUser {
     )
   }
 
-  /** Waits until a message is acknowledged after this call, and received. Others may still be missing. */
+  /** Waits until a message that was acknowledged after this call is received. Other messages may still be missing. */
   async waitForDelivery(): Promise<void> {
     const earlier = this.traffic.acknowledged.length
     const isDelivered = async (): Promise<boolean> => {

@@ -20,7 +20,7 @@ ln -s /opt/apogee/bin/apogee /usr/local/bin/`
 
 let archive: Promise<string> | undefined
 
-/** Builds the archive once per process. APOGEE_TEST_ARCHIVE names one to take instead. */
+/** Builds the archive once per process. Set APOGEE_TEST_ARCHIVE to use an existing archive instead. */
 async function buildArchive(): Promise<string> {
   const given = process.env['APOGEE_TEST_ARCHIVE']
   if (given !== undefined) return given
@@ -32,7 +32,7 @@ async function buildArchive(): Promise<string> {
 
 export class Machines {
   readonly network: SwitchedNetwork
-  /** Each machine has it as /shared. It starts with the archive. */
+  /** The folder that every machine mounts as /shared. Initially it contains the archive. */
   readonly shared: string = temporaryFolder('shared')
   all: SystemdMachine[] = []
   private userCount = 0
@@ -118,7 +118,7 @@ export class Machines {
     return Promise.all(starts)
   }
 
-  /** The machine falls silent: unlike after a kill, it closes no connection. */
+  /** Disconnects the machine and powers it off, so that its peers see no connection close, unlike after a kill. */
   async lose(index: number): Promise<void> {
     await this.network.setPlugged(this.network.places[index]!, false)
     await this.all[index]!.powerOff()
@@ -126,7 +126,7 @@ export class Machines {
 
   async bringBack(index: number): Promise<void> {
     const place = this.network.places[index]!
-    // The network namespace outlives the container, so remove what a reboot would.
+    // The network namespace outlives the container, so remove the virtual address as a reboot would.
     const [command, ...args] = [
       ...place.command,
       'ip',

@@ -26,7 +26,7 @@ before(async () => {
 
 after(() => site.remove())
 
-test('the cluster passes the check of its page, and requires TLS', async () => {
+test('the cluster passes the check in its generated README, and requires TLS', async () => {
   const prepare = (index: number): string =>
     `ip address add ${HOSTS[index]}/64 dev eth0 nodad\n${INSTALL_ARCHIVE}`
   await Promise.all(site.all.map((machine, index) => machine.run(prepare(index))))

@@ -1,4 +1,4 @@
-// A container that stands for a machine with systemd: an image, with the programs and libraries of this machine.
+// A container that simulates a machine with systemd. Its image has the programs and libraries of the host.
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Place } from '../faults/network/switched-network.ts'

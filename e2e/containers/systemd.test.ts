@@ -107,7 +107,7 @@ test('a second group starts beside the first, and an edited file is not replaced
   equal(await property(first, 'MainPID'), pid)
 })
 
-test('an invalid file is not installed, and a setting that both sides have made is no conflict', async () => {
+test('an invalid file is not installed, and the same edit in the installed and the new file is not a conflict', async () => {
   const machine = machines[1]!
   const file = 'etc/apogee/broker-b.conf'
   const installCopy = 'sh /tmp/copy/install.sh'

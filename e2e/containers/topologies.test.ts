@@ -1,4 +1,4 @@
-// Installs each generated topology on three machines, and loses each machine in turn under default Java clients.
+// Installs each generated topology on three machines, and fails each machine in turn while default Java clients run.
 import { test } from 'node:test'
 import { Machines } from './generated-cluster.ts'
 
@@ -6,7 +6,7 @@ const SUBNET = 62
 const MODES = ['single', 'multi-master', 'async-replica', 'sync-replica', 'raft'] as const
 
 for (const mode of MODES) {
-  test(`a generated ${mode} cluster keeps its promises while each machine is lost`, async (t) => {
+  test(`a generated ${mode} cluster keeps its guarantees when each machine fails in turn`, async (t) => {
     const machines = await Machines.boot(SUBNET, 3)
     t.after(() => machines.remove())
     const flags = mode === 'raft' ? ['--virtual-addresses', machines.virtualAddress] : []

@@ -82,7 +82,7 @@ for (const { begin, end, java5, name, rounds = 1 } of FAULTS) {
       await machines.apogee(`broker lead broker-a/n${index}`)
       await Promise.all(users.map((user) => user.catchUp()))
       await measure(() => begin(index), java5)
-      // The member's return must not interrupt the clients for longer than its failure may.
+      // When the member rejoins, the same outage limits apply as when it fails.
       await measure(async () => {
         await end(index)
         await machines.waitForDoctor()

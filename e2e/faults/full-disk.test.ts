@@ -255,7 +255,7 @@ describe('a full disk', () => {
     refusedByRatio,
   )
 
-  test('a used-up quota refuses sends like a full disk', usedUpQuota)
+  test('an exhausted quota rejects sends as a full disk does', usedUpQuota)
 
   test('expired files go when an operator asks, and only these', expiredFilesGo)
 })

@@ -24,7 +24,7 @@ test("a Raft group leaves the producers' routes while the syncs of both follower
     equal(await trySend(leader, 'rejected'), null)
     await eventually(async () => equal(await isRouted(site), false))
   } finally {
-    // A traced process cannot end during the delay.
+    // Stop the tracers, because a traced process cannot exit during the injected delay.
     for (const { running } of traces) running.kill()
   }
   await eventually(async () => equal(await isRouted(site), true))

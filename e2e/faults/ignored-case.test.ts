@@ -1,5 +1,5 @@
-// A master, its slave, a backup and a restored store on exFAT, which ignores case, with the files of other systems in
-// every folder.
+// A master, its slave, a backup and a restored store on exFAT, which is case-insensitive. Every folder also contains
+// files that other operating systems leave behind.
 import { deepEqual, doesNotMatch, ok } from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

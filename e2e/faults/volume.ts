@@ -17,7 +17,7 @@ import { until } from '../harness/until.ts'
 
 export const fileSystems = ['ext4', 'xfs'] as const
 export type FileSystem = (typeof fileSystems)[number]
-/** btrfs has quotas, and exFAT ignores case. The power of these two cannot be cut. */
+/** btrfs has quotas, and exFAT is case-insensitive. Neither supports a simulated power failure. */
 type AnyFileSystem = FileSystem | 'btrfs' | 'exfat'
 
 const FORMAT_OPTIONS = {

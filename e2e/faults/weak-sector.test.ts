@@ -13,7 +13,7 @@ import { mustRun, temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
 
 const BACKLOG = 1000
-/** Both are in the backlog of the first topic. */
+/** Both pages belong to the backlog of the topic `weak`. */
 const IN_LOG = { folder: '/commitlog/', position: 25 * 4096 }
 const IN_QUEUE = { folder: '/consumequeue/weak/1/', position: 4096 }
 type Place = typeof IN_LOG

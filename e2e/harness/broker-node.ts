@@ -57,7 +57,7 @@ export class BrokerNode extends ServerProcess {
   host: Host | undefined
   /** The script and the arguments that start Apogee's broker, without `-c`. */
   command: string[] = [apogeeBin, 'broker']
-  /** The release that starts while `kind` is `apache`. */
+  /** The Apache RocketMQ release to start when `kind` is `apache`. */
   apacheVersion: '4.9' | '5.5' = '5.5'
   readonly name: string
   readonly brokerName: string

@@ -27,7 +27,7 @@ for (const topology of ['masters', 'async-replica', 'raft'] as const) {
   })
 }
 
-test('a killed broker without its log files starts only after the remedy that it names', async (t) => {
+test('a killed broker without its log files starts only after the fix that its error suggests', async (t) => {
   const site = await Site.start(t, 'masters')
   const { master } = site.cluster
   await site.send(labels('order', 30))

@@ -31,8 +31,8 @@ async function restartWithoutLog(site: Site): Promise<void> {
 }
 
 /**
- * Waits until `site` serves the earlier messages and the later one. If `doctor` reports a divergence at `holder`, the site
- * that has the earlier ones, an operator keeps that side with `command` and resends the other.
+ * Waits until `site` serves the earlier messages and the later one. `holder` is the site that has the earlier messages.
+ * If `doctor` reports a divergence there, runs `command` to keep the log of `holder`, and resends the later message.
  */
 async function untilAllServed(
   site: Site,
@@ -50,7 +50,7 @@ async function untilAllServed(
   if (!isDiverged) return
   await holder.command(...command)
   await holder.untilServed(ORDERS)
-  // A broker offers its messages only once it follows the other one.
+  // A broker's diverged messages can be resent only once it replicates from the other broker.
   await eventually(async () => {
     await holder.run('standby', 'resend', '--yes')
     await holder.assertServed(all)
@@ -83,7 +83,7 @@ test('no message is lost when a slave returns to a master that has restarted wit
   deepEqual(stored(slave, ORDERS), ORDERS)
 })
 
-test("the messages behind a damaged one are served after the queues and Apache's checkpoint are deleted", async (t) => {
+test("the messages that follow a damaged one are served after the queues and Apache's checkpoint are deleted", async (t) => {
   const site = await Site.start(t, 'masters')
   const { master } = site.cluster
   const sent = labels('order', 99)
@@ -100,7 +100,7 @@ test("the messages behind a damaged one are served after the queues and Apache's
   await site.untilDoctorReports(new RegExp(`${TOPIC}\\b.*\\b5\\b`))
 })
 
-test('a group skips nothing after a late mount and a strict check of the configuration', async (t) => {
+test('a group skips no message after the log volume is mounted late and config check --strict is run', async (t) => {
   const site = await Site.start(t, 'masters')
   const { master } = site.cluster
   await site.send(ORDERS)

@@ -92,7 +92,7 @@ export class Site {
     return cluster.options.topology === 'raft' ? await cluster.leader() : cluster.master
   }
 
-  /** Resolves to the queue offsets. Repeats a send that is rejected, as after a start or a switch. */
+  /** Resolves to the queue offsets. Retries rejected sends, which occur after a start or a switch. */
   async send(sent: readonly string[], topic: string = TOPIC): Promise<number[]> {
     const offsets: number[] = []
     for (const label of sent) {
@@ -116,7 +116,7 @@ export class Site {
     return apogee(...words, '-n', this.cluster.namesrvAddr)
   }
 
-  /** Confirms the command, and repeats it until it succeeds. */
+  /** Runs the command with `--yes`, and retries until it succeeds. */
   async command(...words: string[]): Promise<void> {
     await eventually(async () => {
       const { code, stderr, stdout } = await this.run(...words, '--yes')
@@ -188,7 +188,7 @@ export async function trySend(
   return code === 0 ? Number(fields['queueOffset']) : null
 }
 
-/** Pulls like a consumer, which goes wherever the broker sends it, until it makes no progress. */
+/** Pulls like a consumer, following the broker's `nextBeginOffset`, until the offset stops changing. */
 async function pullFrom(
   node: BrokerNode,
   queue: Parameters<typeof pullFields>[0],
@@ -196,7 +196,7 @@ async function pullFrom(
 ): Promise<{ received: string[]; end: number }> {
   const received: string[] = []
   let end = from
-  // A reset to the requested offset takes one pull without progress.
+  // Allow one pull without progress, because an offset reset can point to the requested offset.
   for (let idle = 0; idle < 2; ) {
     const { body, code, fields } = await request(node, codes.pullMessage, pullFields(queue, end))
     for (const record of code === FOUND ? parseRecords(body) : [])

@@ -42,7 +42,7 @@ async function bringBack(
   await first.command('standby', 'switch', '--dry-run')
 }
 
-/** A planned switch needs a quorum, so only a second disaster promotes one member of three. The others return later. */
+/** Promotes one member of three by an unplanned switch, because a planned one needs a quorum. Then starts the others. */
 async function promoteOneMember(first: Site, second: Site, sent: readonly string[]): Promise<void> {
   const member = first.cluster.nodes[0]!
   await member.start()

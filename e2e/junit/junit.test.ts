@@ -126,7 +126,7 @@ test('a missing server and an unusable cache are named in the error', async () =
   match((await runPlain(file, [jars[0]!])).stderr, /io\.apogee:apogee-server with the classifier/)
 })
 
-test('the server ends with a killed JVM', async () => {
+test('the server exits when its JVM is killed', async () => {
   const args = [...plainArguments(join(home, '.cache/apogee')), 'wait']
   const logFile = join(home, 'plain.out')
   const jvm = new RunningProcess({ name: 'plain', command: 'java', args, logFile })

@@ -1,4 +1,4 @@
-// Valid requests of tools to a broker.
+// Valid requests that admin tools send to a broker.
 import { RequestCode as Code } from '@apogee/protocol'
 import type { Fields } from '../harness/raw-client.ts'
 import { query } from './message-samples.ts'
@@ -99,7 +99,7 @@ export const ADMIN_QUERIES: readonly Sample[] = [
 type Content = Omit<Prepared, 'code' | 'effect'>
 type Effect = (scene: Scene) => Promise<string>
 
-/** A request in a scene with messages and a committed offset. */
+/** Returns a sample that changes the broker's state. Its scene has messages and a committed offset. */
 function change(code: number, content: (scene: Scene) => Content, effect: Effect): Sample {
   const prepare: Sample['prepare'] = async (scene) => {
     await scene.fill()
@@ -210,7 +210,7 @@ function rule(scene: Scene, action = 'Pub'): { fields: Fields; body: object } {
   return { fields: ofSubject(scene), body }
 }
 
-/** A request about a user that exists. Without an effect, it is a query. */
+/** Returns a sample for a request about an existing user. Without `effect`, the sample is a query. */
 function ofAccess(code: number, content: (scene: Scene) => Content, effect?: Effect): Sample {
   const prepare: Sample['prepare'] = async (scene) => {
     await scene.must(Code.AUTH_CREATE_USER, ofUser(scene), user(scene).body)

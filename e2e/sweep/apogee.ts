@@ -14,7 +14,7 @@ async function sweepCluster(
   return await sweep({ ...servers, ...(options.users && { keys: ADMIN }) }, samples)
 }
 
-/** Sweeps embedded clusters. Users exist only with access control, which would refuse many other variants first. */
+/** Sweeps two embedded clusters. Only ACCESS_SAMPLES run with access control, which would reject many other variants. */
 export async function sweepApogee(): Promise<Outcomes> {
   const others = SAMPLES.filter((sample) => !ACCESS_SAMPLES.includes(sample))
   const users = { [ADMIN.accessKey]: { password: ADMIN.secretKey, super: true } }

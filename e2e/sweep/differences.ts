@@ -1,10 +1,10 @@
 // The variants that Apache's servers accept and Apogee refuses or handles differently. The compatibility page lists them.
 
 export interface Difference {
-  /** By sample, the titles of its variants. */
+  /** The titles of the affected variants, keyed by sample. */
   readonly variants: Readonly<Record<string, readonly string[]>>
   readonly request: string
-  /** The harm that Apogee prevents. */
+  /** The harmful behavior of Apache's servers, which Apogee prevents. */
   readonly apache: string
   readonly apogee: string
 }

@@ -15,7 +15,7 @@ export interface Request {
   readonly isUnquoted?: boolean
 }
 
-/** The ordinal of 5.5.0. */
+/** The version code of RocketMQ 5.5.0. */
 const VERSION = 513
 const ONEWAY = 2
 /** Apache's broker never responds to some requests whose handler has thrown. */

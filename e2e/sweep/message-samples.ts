@@ -154,7 +154,7 @@ async function liteSubscription(scene: Scene): Promise<object> {
   return { subscriptionSet: [{ ...subscription, version: 1 }] }
 }
 
-/** A request that changes nothing, in a scene with messages, a committed offset and a member. */
+/** Returns a read-only sample. Its scene has messages, a committed offset and a group member. */
 export function query(code: number, fields: (scene: Scene) => Fields = () => ({})): Sample {
   const prepare: Sample['prepare'] = async (scene) => {
     await scene.fill()

@@ -12,7 +12,7 @@ export interface Servers {
   readonly brokerName: string
   /** Signs the requests to the broker. */
   readonly keys?: Keys
-  /** A listener of the test, which stands for the brokers that it registers. */
+  /** The address of a listener in the test, used for the fake brokers that the test registers. */
   readonly absentAddr: string
 }
 
@@ -32,7 +32,7 @@ export interface Sample {
   prepare(scene: Scene): Omit<Prepared, 'code'> | Promise<Omit<Prepared, 'code'>>
 }
 
-/** Not 0, so that a request shows when a missing queue ID has become 0. */
+/** Not 0, so that the outcome shows when a server defaults a missing queue ID to 0. */
 export const QUEUE_ID = 1
 export const TOPIC_CONFIG = {
   readQueueNums: 2,
@@ -45,7 +45,7 @@ export const TOPIC_CONFIG = {
 export const PROPERTIES = 'TAGS\x01paid\x02KEYS\x01k1\x02'
 const WAIT_MS = 30_000
 const MARKER = 'marker'
-/** The fields of responses that both products must fill alike. */
+/** The response fields that must be equal in Apache RocketMQ and Apogee. */
 const COMPARED = /^(offset|nextBeginOffset|hasMsg|pollingNum|value|changed|(wipe|add)TopicCount)$/
 
 export class Scene {
@@ -89,7 +89,7 @@ export class Scene {
     return response
   }
 
-  /** Describes a response by its compared fields, and by the parts of the scene that its body names. */
+  /** Summarizes a response: its COMPARED fields, and which of the scene's names and messages occur in its body. */
   describe({ body, fields }: Frame): string {
     const values = Object.entries(fields).filter(([name]) => COMPARED.test(name))
     const texts = { topic: this.topic, group: this.group, client: this.clientId }
@@ -185,7 +185,7 @@ export class Scene {
     return { ...this.queue, ...filter, ...range }
   }
 
-  /** Returns what a consumer reads from a queue. A marker shows that all earlier messages are visible. */
+  /** Returns what a consumer reads from a queue. Sends a marker message first, to wait until earlier ones are visible. */
   async consumed(topic: string = this.topic, queueId: number = QUEUE_ID): Promise<string> {
     const { fields } = await this.send(MARKER, { b: topic, e: queueId })
     await this.untilVisible({ topic, queueId }, Number(fields['queueOffset']) + 1)

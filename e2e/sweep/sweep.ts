@@ -8,7 +8,7 @@ import { NAMESRV_SAMPLES } from './namesrv-samples.ts'
 import { type Prepared, type Sample, Scene, type Servers } from './scene.ts'
 import { VALID, type Variant, variantsOf } from './variants.ts'
 
-/** By sample, and then by variant. A variant with the outcome of the valid request is omitted. */
+/** Keyed by sample, then by variant. Omits variants that have the same outcome as the valid request. */
 export type Outcomes = Record<string, Record<string, string>>
 
 export const REFUSED = 'refused'

@@ -11,7 +11,7 @@ export const VALID = 'valid'
 const LANGUAGES = ['CPP', 'DOTNET', 'PYTHON', 'ERLANG', 'GO', 'RUST', 'NODE_JS', 'OTHER', 'LUA']
 /** 3.0.0, 4.3.2, 4.9.3 and a future version. */
 const VERSIONS = [0, 277, 399, 900]
-/** The positions of the fields that repeat what the rest of a batch entry says. */
+/** The byte offsets of the redundant fields in a batch entry. */
 const REDUNDANT = { size: 0, 'magic number': 4, checksum: 8 }
 
 function ofHeader(title: string, header: Request['header']): Variant {

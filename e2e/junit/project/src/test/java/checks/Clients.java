@@ -42,7 +42,7 @@ final class Clients implements AutoCloseable {
         producer.send(new Message(topic, body.getBytes(UTF_8)));
     }
 
-    /** Skips other bodies, which a failover can repeat. */
+    /** Waits for a message with this body. Skips other messages, because a failover can redeliver them. */
     void expect(String body) throws InterruptedException {
         String next;
         do {
