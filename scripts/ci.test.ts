@@ -66,7 +66,7 @@ test('a file that names an Apache server, an old client or an earlier release is
   )
 })
 
-test('the long runs resume', () => {
+test('the long runs are resumable', () => {
   deepEqual(RUNS.filter(isResumable), ['release', 'compatibility', 'full'])
   throws(() => readOptions(['--full'], { APOGEE_RELEASE: '1' }), /APOGEE_RELEASE must not be set/)
 })

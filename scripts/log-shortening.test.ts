@@ -1,4 +1,4 @@
-// Only the two functions named shortenLog may remove records from a commit log, so that no caller can omit a duty.
+// Only the two functions named shortenLog may remove records from a commit log, so that no caller can skip a required step.
 import { deepEqual } from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'

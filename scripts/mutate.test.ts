@@ -7,7 +7,7 @@ import { isSufficient } from './mutate/report.ts'
 import { type Outcome, runMutants } from './mutate/run-mutants.ts'
 import { TARGETS } from './mutate/targets.ts'
 
-/** Has switches like those of the instrumenter, which the gate does not install. */
+/** Imitates the output of Stryker's instrumenter, which the CI gate does not install. */
 const INSTRUMENTED = `
 const switches = globalThis.__stryker__
 function is(id) {
@@ -41,7 +41,7 @@ function run(t: TestContext, check: string, ids: string[]): Promise<Map<string, 
   return runMutants(new Map([[source, INSTRUMENTED]]), [tests], ids)
 }
 
-test('a mutant dies if a test fails, hangs or crashes, and does not affect the next one', async (t) => {
+test('a mutant is killed if a test fails, hangs or crashes, and does not affect the next one', async (t) => {
   const expected = new Map<string, Outcome>([
     ['wrong', 'killed'],
     ['spins', 'hung'],

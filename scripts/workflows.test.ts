@@ -29,14 +29,14 @@ const RUNS_OF_JOB: Record<string, readonly Run[]> = {
   section: ['gate', 'release', 'compatibility'],
   explore: ['explore'],
 }
-/** The actions that install a tool, and how a source shows that it needs the tool. */
+/** The actions that install a tool, each with a pattern that matches source code that needs the tool. */
 const ACTIONS: Record<string, RegExp> = {
   'actions/setup-node': /node:test/,
   'actions/setup-java': /command: '(?:java|javac|mvn)'/,
   'actions/setup-go': /command: 'go'/,
   'mamba-org/setup-micromamba': /(?<!function )\bcondaProgram\(/,
 }
-/** The commands of mqadmin have capitals, and so do not match. */
+/** Matches the programs that a source file starts. mqadmin's subcommands contain capitals, and so do not match. */
 const PROGRAM = /(?:command: |(?:spawn|spawnSync|execFileSync)\()'([a-z][a-z\d.+-]*)'/g
 /** Programs that the runner's image has, that `.ci/run` or an action installs, and subcommands of `apogee`. */
 const PRESENT =

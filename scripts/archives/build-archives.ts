@@ -25,7 +25,7 @@ import { PLATFORMS } from './platforms.ts'
 import { writeZip } from './zip.ts'
 
 const ARCHIVE = /^apogee-.*\.(?:tar\.gz|zip)$/
-/** When root unpacks an archive, the files get the owner that it names. GNU tar and BSD tar have different options. */
+/** When root unpacks an archive, the files keep the owner recorded in it. GNU tar and BSD tar have different options. */
 const OWNER = process.platform === 'linux' ? ['--owner=0', '--group=0'] : ['--uid=0', '--gid=0']
 
 /** Writes the archives of the platforms to `target`, and SHA256SUMS for all archives there. Returns their paths. */

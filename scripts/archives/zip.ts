@@ -11,7 +11,7 @@ const VERSION = 20
 const UTF8_NAMES = 0x800
 const DEFLATE = 8
 
-/** Packs the files of `folder`, below its name. Throws beyond 4 GiB or 65,535 files. */
+/** Packs `folder` as the top-level directory of the ZIP file. Throws beyond 4 GiB or 65,535 files. */
 export function writeZip(file: string, folder: string): void {
   const paths = readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())

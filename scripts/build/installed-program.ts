@@ -38,7 +38,7 @@ function findPackage(root: string, name: string, from: string): string {
   return findPackage(root, name, dirname(from))
 }
 
-/** Copies keep the modes of the checkout, which depend on the umask of its owner. */
+/** Resets the file modes. Copied files keep the modes of the checkout, which depend on its owner's umask. */
 export function makeReadable(folder: string): void {
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
     if (entry.isSymbolicLink()) continue

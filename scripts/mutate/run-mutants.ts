@@ -8,7 +8,7 @@ export type Outcome = 'killed' | 'hung' | 'survived'
 const ROOT = resolve(import.meta.dirname, '../..')
 const HEAP_MB_MAX = 1024
 const WATCH_MS = 100
-/** A mutant hangs if it needs this many times the CPU time of all tests, or runs this many times as often as its code. */
+/** A mutant counts as hung if its CPU time or its hit count exceeds that of the unmutated run by these factors. */
 const CPU_FACTOR = 3
 const HITS_FACTOR = 100
 const CPU_MS_MIN = 2000

@@ -5,18 +5,18 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { parentPort, workerData } from 'node:worker_threads'
 import { type CollectedTest, collected } from './collected-tests.ts'
 
-/** The mutants that the code has reached without any being active. */
+/** The mutants whose code is reached in a run with no active mutant. */
 export interface Coverage {
-  /** While the modules were loaded. Each of these needs a new worker. */
+  /** The mutants reached while the modules load. Each of these needs a new worker. */
   readonly atLoad: string[]
-  /** For each test, cheapest first. `index` is its place in the order of definition. */
+  /** The mutants reached by each test, fastest test first. `index` is the test's position in definition order. */
   readonly tests: { index: number; cpuMs: number; hits: Record<string, number> }[]
 }
 
 export interface Job {
   readonly texts: ReadonlyMap<string, string>
   readonly testFiles: readonly string[]
-  /** Null: measure the coverage. */
+  /** If null, the worker measures coverage instead. */
   readonly mutants: readonly { id: string; tests: number[]; hitsMax: number }[] | null
   /** Whether the first mutant must be active while the modules load. */
   readonly isActiveAtLoad: boolean

@@ -10,7 +10,7 @@ const DOWNLOAD_TIMEOUT_MS = 600_000
 
 const pinned = pinnedNode()
 const tried = pinned === null ? null : spawnSync(pinned, ['--version'], { encoding: 'utf8' })
-// prepare.js has failed for a reason of its own, and has reported it.
+// prepare.js has failed for an unrelated reason, which it has already reported.
 if (tried === null || tried.status === 0) process.exit(1)
 if (!String(tried.stderr).includes('libatomic')) {
   stop(
