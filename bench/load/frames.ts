@@ -151,7 +151,7 @@ export class ReplyReader {
     this.onReply = onReply
   }
 
-  /** Keeps no reference to `chunk`. Allocates only for the largest frame so far, or it would limit a fast reader. */
+  /** Keeps no reference to `chunk`. Allocates only when a frame is the largest so far, to keep up with fast reads. */
   push(chunk: Buffer): void {
     let at = 0
     while (at < chunk.length) {
@@ -165,7 +165,7 @@ export class ReplyReader {
     }
   }
 
-  /** Adds bytes to the incomplete frame, and returns their number. */
+  /** Appends bytes to the incomplete frame, and returns how many it has used. */
   private collect(bytes: Buffer): number {
     const wanted = (): number => (this.restBytes < 4 ? 4 : 4 + this.rest.readInt32BE(0))
     if (wanted() > this.rest.length) this.rest = Buffer.concat([this.rest], wanted())

@@ -30,7 +30,7 @@ const PLAN: Readonly<Record<string, string>> = {
   proxy: '--shapes 1x64 --warmup 10 --jvm-warmup 60 --seconds 3',
   // Each round is one client.
   'raft-outage': '--rounds 10',
-  // It needs root.
+  // This scenario needs root.
   masters: '--jvm-warmup 24 --warmup 1 --rounds 3',
   start: '',
   memory: '--minutes 0.25',

@@ -16,10 +16,10 @@ import { type BenchOptions, ONLY_APOGEE, type Outcome, type Scenario } from './s
 
 const COMMITS: Readonly<Record<string, string>> = { ...RELEASES, '0.9.0': 'd9c2e997' }
 const FILLER: Topic = { name: 'Filler', queues: 4 }
-/** These messages push a backlog out of the broker's memory. */
+/** The number of later messages that evict a backlog from the broker's memory. */
 const NEWER_MESSAGES = 40_000
 const DENSE = { topic: { name: 'Dense', queues: 16 }, messages: 400_000, warmupPasses: 3 }
-/** A backlog has one message in `every` of the log. All but the last span more than the broker's cache of blocks. */
+/** One in `every` messages of the log belongs to the backlog. All backlogs but the last exceed the broker's block cache. */
 const BACKLOGS = [
   { every: 1, messages: 40_000 },
   { every: 5, messages: 8000 },
@@ -35,7 +35,7 @@ interface Build {
   readonly server: Candidate
 }
 
-/** Returns the checkout and the releases, running. */
+/** Starts a broker from the checkout and one from each release. */
 async function startBuilds(
   releases: readonly string[],
   options: BenchOptions,
@@ -60,7 +60,7 @@ async function startBuilds(
   return builds
 }
 
-/** Stores `messages` in the topic, each with `every - 1` others behind it. */
+/** Stores `messages` messages in the topic, each followed by `every - 1` filler messages. */
 async function store(
   { address }: Candidate,
   topic: Topic,

@@ -1,4 +1,4 @@
-// Measures the JUnit library: the first consumed message, a message's way to the dead-letter queue, and the memory.
+// Measures the JUnit library: the time to the first consumed message, the time to a dead letter, and memory use.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { startApache } from '../../e2e/harness/apache.ts'
@@ -17,7 +17,7 @@ import { type BenchOptions, ONLY_APOGEE, type Outcome, type Scenario } from './s
 const SOURCE = join(import.meta.dirname, '../peers/junit/FirstTest.java')
 const RESULT_TIMEOUT_MS = 180_000
 const CLIENTS: readonly ClientVersion[] = [rocketmqVersions.current, rocketmqVersions.last4]
-/** The library sets these, so the clients of Apache's servers get them too. */
+/** The library sets these properties. For a fair comparison, the clients of Apache's servers get them too. */
 const REBALANCE = ['waitInterval=1000', 'minInterval=50'].map(
   (one) => `-Drocketmq.client.rebalance.${one}`,
 )

@@ -1,5 +1,5 @@
 // Measures how sends scale with the number of masters. Each is limited to a quarter of a core, so that a small machine can
-// stand for a large one.
+// simulate a large one.
 import { existsSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Candidate } from '../candidates/candidate.ts'
