@@ -29,7 +29,7 @@ public final class EmbeddedApogeeBroker implements AutoCloseable {
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(60);
     private static final Duration DEFAULT_WAIT = Duration.ofSeconds(30);
     private static final Duration DEFAULT_ADVANCE_WAIT = Duration.ofSeconds(60);
-    /** An advance may take this fraction of its length in real time, about twenty times more than usual. */
+    /** The timeout of advanceTime grows by the duration divided by this, about twenty times the usual real time. */
     private static final int ADVANCE_TIMEOUT_DIVISOR = 400;
     private static final long FIRST_STEP_MS = 1_000;
     private static final long STEP_MAX_MS = 7_200_000;
@@ -252,7 +252,7 @@ public final class EmbeddedApogeeBroker implements AutoCloseable {
             }
         }
 
-        /** The Java client reads these once, when the first client of the JVM starts. They are the same for all brokers. */
+        /** The Java client reads these settings once, when the JVM's first client starts, so they apply to all brokers. */
         private static void shortenRebalances() {
             System.getProperties().putIfAbsent("rocketmq.client.rebalance.waitInterval", "1000");
             System.getProperties().putIfAbsent("rocketmq.client.rebalance.minInterval", "50");

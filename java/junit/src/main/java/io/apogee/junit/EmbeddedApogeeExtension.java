@@ -7,7 +7,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolver;
 
-/** Runs the broker of {@link EmbeddedApogee} under JUnit 5, and passes it to parameters. */
+/** Runs the broker of {@link EmbeddedApogee} under JUnit 5, and injects it into parameters. */
 final class EmbeddedApogeeExtension implements BeforeAllCallback, ParameterResolver {
     private static final ExtensionContext.Namespace NAMESPACE = ExtensionContext.Namespace.create(ClassBroker.class);
 
@@ -16,7 +16,7 @@ final class EmbeddedApogeeExtension implements BeforeAllCallback, ParameterResol
         brokerOf(context);
     }
 
-    /** JUnit rejects a parameter that two extensions support, so those that Spring resolves are left to it. */
+    /** Leaves autowired parameters to Spring, because JUnit rejects a parameter that two extensions support. */
     @Override
     public boolean supportsParameter(ParameterContext parameter, ExtensionContext context) {
         return parameter.getParameter().getType() == EmbeddedApogeeBroker.class
@@ -35,7 +35,7 @@ final class EmbeddedApogeeExtension implements BeforeAllCallback, ParameterResol
     }
 
     private static EmbeddedApogeeBroker brokerOf(ExtensionContext context) {
-        // An inner class can be inherited from a base class, so the enclosing class is the one that JUnit is running.
+        // An inner class can be inherited from a base class, so search JUnit's parent contexts, not the declaring class.
         ClassBroker shared = null;
         for (ExtensionContext at = context; shared == null; at = at.getParent().get()) {
             shared = ClassBroker.of(at.getRequiredTestClass());

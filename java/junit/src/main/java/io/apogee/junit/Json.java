@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 
-/** JSON as maps, lists, strings, numbers and booleans. A library could clash with the version of the application. */
+/** JSON as maps, lists, strings, numbers and booleans. A JSON library could conflict with the application's version. */
 final class Json {
     private static final String ESCAPES = "\"\\/bfnrt";
     private static final String ESCAPED = "\"\\/\b\f\n\r\t";

@@ -50,13 +50,13 @@ final class ServerFiles {
     static List<String> command() {
         try {
             ServerFiles files = new ServerFiles();
-            // A JVM must have only one channel on the lock file. A literal is the same object in all class loaders.
+            // A JVM must open only one channel on the lock file. A string literal is one object in all class loaders.
             synchronized ("io.apogee.junit.ServerFiles") {
                 if (!files.sizes.keySet().stream().allMatch(files::isUnpacked)) files.unpack();
             }
             String program = files.directory.resolve("lib/apogee/bin/apogee.js").toString();
             String node = files.directory.resolve(files.node).toString();
-            // Many servers can run at once, so V8 collects garbage earlier than it would by default.
+            // Many servers can run at once, so these flags make V8 collect garbage earlier than by default.
             return Arrays.asList(node, "--max-semi-space-size=2", "--heap-growing-percent=20", program, "embed");
         } catch (IOException error) {
             String text = "cannot unpack the server into " + cacheDirectory() + ": " + error

@@ -18,7 +18,7 @@ import org.springframework.test.context.MergedContextConfiguration;
  */
 final class SpringContextCustomizerFactory implements ContextCustomizerFactory {
     private static final String NAME = "embeddedApogeeBroker";
-    /** The gRPC starter creates a client for each of these that is set, so only existing ones are replaced. */
+    /** The gRPC starter creates a client for each property that is set, so only those already set are overridden. */
     private static final String[] GRPC_PROPERTIES = {
         "rocketmq.producer.endpoints", "rocketmq.simple-consumer.endpoints", "rocketmq.push-consumer.endpoints",
     };
