@@ -69,7 +69,7 @@ backup:
   timeoutSeconds: 3600
   # monitoring.prometheusRule alerts when the last backup is older than this. Must exceed the schedule's interval.
   maxAgeSeconds: 3600
-  # An existing service account for the backup and check pods alone, such as one with a role for the bucket.
+  # An existing service account that only the backup and check pods use, such as one with a role for the bucket.
   serviceAccountName: ""
   # Uploads each backup with rclone, for example to an S3 bucket.
   remote:
@@ -142,7 +142,7 @@ broker:
   # Whether the pods of a StatefulSet run on different nodes: preferred, required or none.
   antiAffinity: preferred
   antiAffinityTopologyKey: kubernetes.io/hostname
-  # With several Raft groups: the first pod of each is its preferred leader, and prefers the node with the fewest such pods.
+  # With several Raft groups, the first pod of each is its preferred leader, and prefers the node with the fewest such pods.
   spreadLeaders: true
   disruptionBudget: true
   nodeSelector: {}

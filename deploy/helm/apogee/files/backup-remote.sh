@@ -24,8 +24,8 @@ fail() {
   exit "${2:-1}"
 }
 
-# rclone takes every flag from a variable too, and many would change what it lists, copies or prints. Only those that define
-# a remote, or tune the connection to it, stay.
+# rclone also reads every flag from an environment variable, and many flags change what it lists, copies or prints. Keep
+# only the variables that define a remote or tune the connection.
 drop_variables() {
   backends=
   for name in $(awk 'BEGIN { for (name in ENVIRON) if (name ~ /^RCLONE_[A-Za-z0-9_]+$/) print name }'); do
@@ -49,7 +49,7 @@ drop_variables() {
   done
 }
 
-# A result that is known in advance proves that rclone runs, and prints nothing but data.
+# Hashes a known input, to check that rclone runs and prints nothing but data.
 require_rclone() {
   [ "$(printf 123456789 | rclone hashsum crc32 2>"$work/errors")" = 'cbf43926  -' ] || fail "$(cat "$work/errors")
 RCLONE_UNUSABLE: rclone does not print a plain checksum; install version 1.60 or later, and check its configuration"
@@ -78,10 +78,10 @@ cause_of() {
   esac
 }
 
-# Ends the script with the errors of the last rclone command, and their likely cause, or else with $1.
+# Exits with the errors of the last rclone command and their likely cause. $1 is the message if the cause is unknown.
 fail_remote() {
   cat "$work/errors" >&2
-  # The response to a HEAD request has no body, and so no reason. That to a listing has one.
+  # The response to a HEAD request has no body, and so no error code. Request a listing to get one.
   ! grep -Eq 'Forbidden|[Ss]tatus ?[Cc]ode: (301|400)' "$work/errors" ||
     rclone lsf "${remote%%:*}:" --s3-no-head-object --low-level-retries 1 >/dev/null 2>>"$work/errors" || :
   cause=$(cause_of "$work/errors")
@@ -122,7 +122,7 @@ fetch() {
     [ ! -s "$work/found" ] || fail "BACKUP_UNREADABLE: the listing of $remote lacks $1, which exists; try again"
     return 1
   fi
-  # Damage in transit does not repeat.
+  # Try twice, to tell damage in transit from a damaged object.
   for _ in 1 2; do
     if rclone cat "$remote/$1" >"$2" 2>"$work/errors"; then
       ! grep -qxF "$(($(wc -c <"$2"))) $1" "$work/stored" || return 0
@@ -141,8 +141,8 @@ fetch() {
   return 1
 }
 
-# Like `fetch`, but transfers the object before it decrypts it. Older versions of rclone report a damaged last block as they do
-# a broken connection.
+# Like `fetch`, but downloads the object before decrypting it. Older versions of rclone report the same error for a damaged
+# last block and for a broken connection.
 fetch_encrypted() {
   unreadable="BACKUP_UNREADABLE: cannot read $remote/$1; try again"
   mkdir -p "$work/encrypted" || fail "$unreadable"
@@ -184,7 +184,7 @@ lock() {
   flock -n 9 || fail "UPLOAD_LOCKED: cannot lock $directory/uploads; wait until the other upload or download has finished"
 }
 
-# Prints a line "SIZE MTIME FILE" for each file, with the time in nanoseconds since 1970. Leaves out the files of other systems.
+# Prints a line "SIZE MTIME FILE" for each file, with the time in nanoseconds since 1970. Skips files such as Thumbs.db.
 list_directory() {
   TZ=UTC rclone lsl "$directory" --max-depth 2 --include '/manifest' --include '/log/[0-9]*' --include '/tables-*/[a-zA-Z]*' >"$work/listed"
   awk 'NF == 4 && tolower($4) !~ /(thumbs\.db|desktop\.ini|identifier|\r)$/ {
@@ -467,7 +467,7 @@ require_backup() {
   [ -z "$newest" ] || return 0
   # rclone reports a missing bucket as a missing directory. Only the response tells them apart.
   rclone lsf "$remote" --dump responses 2>&1 >/dev/null | grep -o NoSuchBucket >"$work/errors" || :
-  # The exit code is the same, because a first upload may create the bucket.
+  # Both cases have the same exit code, because the first upload may create the bucket.
   [ ! -s "$work/errors" ] || fail "$(cause_of "$work/errors")" 66
   fail "BACKUP_NOT_FOUND: $remote contains no complete upload, or has another crypt password" 66
 }

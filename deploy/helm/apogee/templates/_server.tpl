@@ -91,7 +91,7 @@ spec:
 {{- $_ := set $affinity "podAntiAffinity" (set $rules $key (append (get $rules $key | default list) .)) -}}
 {{- end -}}
 {{- if and (last .) (ne $values.antiAffinity "none") -}}
-{{- /* The weight is low, because it matters more that the members of one group are apart. */ -}}
+{{- /* The weight is low, because spreading the members of one group matters more than spreading the leaders. */ -}}
 {{- $leaders := dict "weight" 10 "podAffinityTerm" (dict "topologyKey" $values.antiAffinityTopologyKey "labelSelector" (last .)) -}}
 {{- $key := "preferredDuringSchedulingIgnoredDuringExecution" -}}
 {{- $rules := $affinity.podAntiAffinity | default dict -}}

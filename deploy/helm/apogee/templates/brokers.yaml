@@ -5,7 +5,7 @@
 {{- /* On SIGUSR2 a broker transfers the leadership and leaves the routes, but it still serves and replicates. */}}
 {{- $preStop := list "sh" "-c" (print "kill -USR2 1 && sleep " $linger) }}
 {{- if and .Values.stopCheckSeconds (gt (int $shape.size) 1) }}
-{{- /* These risks can be part of the topology or of the new settings, so waiting would not end them. */}}
+{{- /* These risks are allowed because the topology or the new settings can cause them, so waiting would not help. */}}
 {{- $allowed := eq $shape.mode "raft" | ternary " --allow last-master" " --allow last-master,sync-replicas,standby-source,only-standby" }}
 {{- $check := printf `sh /etc/apogee/admin cluster can-stop "$POD_NAME.$BROKERS_DOMAIN:10911" --wait %d%s` (int .Values.stopCheckSeconds) $allowed }}
 {{- $preStop = list "sh" "-c" (empty $linger | ternary $check (print $check "; " (last $preStop))) }}

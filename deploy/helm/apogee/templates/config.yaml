@@ -7,9 +7,9 @@ kind: ConfigMap
 metadata: {{- include "apogee.metadata" (list . "config" (print $name "-config")) | nindent 2 }}
 data:
   broker.conf: | {{- include "apogee.brokerConf" . | nindent 4 }}
-    {{- /* This is outside the pods' checksum, so that a second group does not restart the first. */}}
+    {{- /* This setting is not part of the pods' checksum, so that adding a second group does not restart the first. */}}
     {{- if and .Values.broker.spreadLeaders (eq .Values.mode "raft") (gt (int .Values.groups) 1) (not (hasKey (.Values.broker.config | default dict) "preferredLeaderId")) }}
-    {{- /* Groups that were installed without a preference keep `broker lead`, which it would restrict. */}}
+    {{- /* Groups that were installed without a preferred leader get none, because it would restrict `broker lead`. */}}
     {{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-config")).data | default dict }}
     {{- if or (not (hasKey $installed "broker-b.peers")) (contains "preferredLeaderId" (get $installed "broker.conf")) }}
     preferredLeaderId=n0
