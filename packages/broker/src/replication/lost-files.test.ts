@@ -90,7 +90,14 @@ for (const topology of ['pair', 'Raft group'] as const) {
     equal((await cluster.send(await master(), 'orders', 'next')).fields.get('queueOffset'), '30')
     await cluster.pass(3000)
     for (const node of nodes) await node.stop()
-    for (const node of nodes) await node.start()
+    // The last leader has records that were never committed. If another member is elected, it truncates them.
+    const truncated: BrokerNode[] = []
+    for (const node of nodes) {
+      await node.start()
+      node.broker!.onRestartNeeded(() => truncated.push(node))
+    }
+    await cluster.pass(20_000)
+    for (const node of truncated) await node.start()
     await cluster.pass(35_000)
     for (const node of nodes) {
       deepEqual(await cluster.texts(node, 'orders', 30), ['next'])
