@@ -65,7 +65,7 @@ export function expectMasters(
   }
 }
 
-/** Reports the brokers among `readers` that answer in place of their master. A standby is the usual reader at its site. */
+/** Reports the brokers among `readers` that answer in place of their master. At a standby site, that is normal. */
 export function reportStandIns(
   { scope }: AdminTransport,
   readers: readonly Pick<BrokerTarget, 'address' | 'brokerName' | 'brokerId'>[],

@@ -35,7 +35,7 @@ export async function readRoster(transport: AdminTransport, name: string): Promi
   }
 }
 
-/** Resolves to the NameServers that have failed, and rejects if all have. Apogee 0.9.0 ignores `isCancelled`. */
+/** Resolves to the NameServers that have failed, and rejects if all fail. Apogee 0.9.0 ignores `isCancelled`. */
 export async function changeRoster(
   transport: AdminTransport,
   brokerName: string,

@@ -264,7 +264,7 @@ export class RaftOperations {
 
   /** Returns why each responding member would reject sends as the leader, by id. */
   private async obstacles(brokerName: string): Promise<Map<string, SendObstacle | null>> {
-    // A member that hangs must not delay its own removal, nor count as missed.
+    // A hung member must not delay its own removal, or be reported as a missing broker.
     const brief = this.transport.sparing(this.transport.timeoutMs)
     brief.scope = null
     const members = (await this.cluster.brokers()).filter((one) => one.brokerName === brokerName)
@@ -274,7 +274,7 @@ export class RaftOperations {
       results.flatMap(({ address, runtime }) => {
         const own = facts.get(address)
         const id = own?.config?.get('dLegerSelfId')
-        // Only its own state matters, so the leader is judged like a follower.
+        // Only a member's own state matters, so the leader is checked like a follower.
         return id === undefined
           ? []
           : [[id, sendObstacleOf({ brokerId: 1, runtime }, own)] as const]

@@ -44,8 +44,8 @@ export function removalObstacle(
 }
 
 /**
- * Returns why a group would stop accepting sends with only the `wanted` members; otherwise null. `obstacles` are by id.
- * A member that has not started yet counts as able, and so does every member of a group that rejects sends already.
+ * Returns why a group would stop accepting sends with only the `wanted` members; otherwise null. `obstacles` are by id. A
+ * member that has not started yet is assumed to accept sends. A group that already rejects sends is not checked.
  */
 export function lostSends(
   members: readonly RaftMember[],

@@ -44,7 +44,7 @@ export interface ReplicaStatus extends BrokerIdentity {
   readonly serves: readonly Served[]
 }
 
-/** Combines what brokers tell about themselves and about each other. `facts` are by address. */
+/** Combines what brokers report about themselves and about each other. `facts` are keyed by address. */
 export function replicaStatuses(
   brokers: readonly BrokerStatus[],
   facts: ReadonlyMap<string, SendFacts> = new Map(),

@@ -14,7 +14,7 @@ import { wait } from './wait.ts'
 /** Clients refresh their routes every 30 s. */
 const ROUTE_REFRESH_MS = 35_000
 const POLL_MS = 3000
-/** Another site or master that is down must not delay the command for long. */
+/** The command must not wait long for another site or master that is down. */
 const BRIEF_TIMEOUT_MS = 2000
 
 export interface RetireOptions {
@@ -103,7 +103,7 @@ export class RetirementOperations {
   private async reinstate(name: string): Promise<readonly Problem[]> {
     const { transport } = this.deps
     const here = await readRoster(transport, name)
-    // A standby site only catches up with a cancellation that it has missed.
+    // At a standby site, only apply a cancellation that the primary site already has.
     if (here.isRetired && (await this.primaryRoster(name, here))?.isRetired === false)
       return await changeRoster(transport, name, { isCancelled: true })
     const [other] = await Promise.all([
@@ -182,7 +182,7 @@ export class RetirementOperations {
     return (await tryEach([name], String, () => readRoster(transport, name))).results[0] ?? null
   }
 
-  /** Resolves to a problem with the command that remains, if a NameServer of that site has failed. */
+  /** If a NameServer of that site fails, resolves to a problem that includes the command to run there. */
   private async tellOtherSite(
     { nameservers }: OtherSite,
     name: string,
@@ -191,7 +191,7 @@ export class RetirementOperations {
     const transport = this.brief(this.deps.transport.forNameServers(nameservers))
     const { problems, results } = await tryEach([nameservers.join(';')], String, async () => {
       const there = await readRoster(transport, name)
-      // A master there serves the name. An earlier NameServer would take a cancellation for a retirement.
+      // Skip a site whose master serves the name. An older NameServer would treat a cancellation as a retirement.
       const isLeft = there.ids.includes(0) || (isCancelled && !there.isRetired)
       return isLeft ? there.problems : await changeRoster(transport, name, { isCancelled })
     })

@@ -76,7 +76,7 @@ for (const [reason, cause] of Object.entries(CAUSES)) {
   })
 }
 
-test('doctor reports a master that rejects sends for a reason that no other check sees', async () => {
+test('doctor reports a master that rejects sends for a reason that no other check detects', async () => {
   const world = await AdminWorld.start(1, 1, { startAcceptSendRequestTimeStamp: 9e12 })
   match(await findings(world), /rejects sends: it has startAcceptSendRequestTimeStamp/)
 })
@@ -96,7 +96,7 @@ test('a read-only follower does not take over from a writable leader', async () 
   equal(isLeader(writable!), true)
 })
 
-test('a leader is neither stopped nor removed for read-only followers, which still elect one of them', async () => {
+test('a leader is not stopped or removed if its followers are read-only, but they can still elect a leader', async () => {
   const [world, [first, ...followers]] = await raftGroup()
   for (const node of followers) await set(world, node, 'brokerPermission', 4)
   match(await risksOf(world, 'raft/n0'), /^last-master: no other member .*raft\/n1: it has broker/)
@@ -126,7 +126,7 @@ test('a member is not removed if the quorum would then need a full disk', async 
   await world.run('broker remove-member', { id: 'n1' })
 })
 
-test("Apache's brokers are judged by their disk usage and settings", () => {
+test('Apache brokers are checked by their disk usage and settings', () => {
   const kindOf = (runtime: Record<string, string>, config = {}): string | undefined =>
     sendObstacleOf(
       { brokerId: 0, runtime: new Map(Object.entries(runtime)) },

@@ -1,4 +1,4 @@
-// The one answer to "would this broker accept a send?", for every check of whether a broker serves or can take over.
+// Decides whether a broker would accept a send. Every check of whether a broker serves or can take over uses this.
 
 import {
   GetRouteInfoRequestHeader,
@@ -18,16 +18,16 @@ import { siteOf } from './standby/site-status.ts'
 import type { BrokerStatus } from './where.ts'
 
 export interface SendObstacle {
-  /** `disk` and `setting` are a broker's own, so they also say whether a replica could take over. */
+  /** `disk` and `setting` do not depend on the role, so they also show whether a replica could take over. */
   readonly kind: 'down' | 'disk' | 'setting' | 'switch' | 'replicas' | 'route'
-  /** Continues "because". */
+  /** A clause that follows "because" in a message. */
   readonly reason: string
 }
 
-/** The facts that a broker's runtime info lacks. Without one, its check passes. */
+/** Facts that are not in a broker's runtime info. If one is missing, its check passes. */
 export interface SendFacts {
   readonly config?: ReadonlyMap<string, string> | undefined
-  /** Whether the NameServer gives producers no queue of this broker name. */
+  /** Whether the NameServer's routes have no writable queue for this broker name. */
   readonly isUnrouted?: boolean
   readonly nowMs?: number
 }
@@ -47,7 +47,7 @@ export function sendObstacleOf(broker: Broker, facts: SendFacts = {}): SendObsta
   return own ?? (brokerId === 0 ? ofMaster(runtime, facts) : null)
 }
 
-/** Reads the facts of the brokers that have responded, by address. A server that does not tell them is no error. */
+/** Reads the facts of the brokers that have responded, by address. It is not an error if a server reports none. */
 export async function readSendFacts(
   transport: AdminTransport,
   brokers: readonly Omit<BrokerStatus, 'clusterName'>[],
@@ -85,7 +85,7 @@ export function isDiskProblem(problem: string | null | undefined): problem is st
   return problem?.startsWith('REPLICA_DISK_') === true
 }
 
-/** Whether a replica is a worse leader than the current one. A Raft group that is drained may change leaders. */
+/** Whether a replica would be a worse leader than the current one. A drained Raft group may change leaders. */
 export function hindersTakeOver(
   replica: SendObstacle | null,
   leader: SendObstacle | null,
@@ -142,7 +142,7 @@ function ofMaster(
   return { kind: 'replicas', reason: `it has ${inSync} of minInSyncReplicas=${needed}` }
 }
 
-/** Every broker registers this topic as writable, so its route shows what has been taken away. */
+/** Every broker registers the self-test topic as writable, so its route shows which names have lost write permission. */
 async function unroutedNames(transport: AdminTransport): Promise<Set<string>> {
   const request = {
     code: RequestCode.GET_ROUTEINFO_BY_TOPIC,

@@ -69,7 +69,7 @@ export class TwoSites extends AdminWorld {
     }
   }
 
-  /** Follows the advice of a switch away from the first site. */
+  /** Runs the steps that the output of a switch away from the first site advises. */
   async addStandbyOf(): Promise<void> {
     for (const { values } of this.primaries) values.standbyOf = NAMESRV
     await this.boot(...this.primaries)

@@ -57,7 +57,7 @@ export const accessRotate: AdminCommand = command<RotateOptions>({
   },
 })
 
-/** Refuses to end the servers' old password while a cluster with two sites uses it, because that would cut off one site. */
+/** Refuses to revoke the servers' old password while either site still uses it, which would disconnect that site. */
 async function requireSitesMoved(
   { clock, transport }: CommandContext,
   user: string,

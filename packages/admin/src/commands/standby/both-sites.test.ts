@@ -17,7 +17,7 @@ function atFirst(
   return world.atFirst(() => world.run(name, options))
 }
 
-/** Runs the command that a text gives for the second site. */
+/** Runs the command for the second site that appears in `text`. */
 function paste(world: TwoSites, text: string): Promise<CommandOutput> {
   const [, line] = new RegExp(`\`apogee (.*?) -n ${NAMESRV}\``).exec(text)!
   const [noun, verb, ...words] = line!.split(' ')
@@ -44,7 +44,7 @@ async function namesAt(world: TwoSites, admin: Admin): Promise<string[]> {
   return [...results.map(({ brokerName }) => brokerName), ...problems.map(({ message }) => message)]
 }
 
-test('a change that is not copied prints a command that makes it at the other site', async () => {
+test('a change that is not replicated prints the command to repeat it at the other site', async () => {
   const world = await TwoSites.open('masters')
   const remains = async (name: string, options: Record<string, unknown>): Promise<string> =>
     (await atFirst(world, name, options)).warnings?.join() ?? ''
@@ -110,7 +110,7 @@ test('changes that are declared as copied arrive at the other site', async () =>
   await rejects(world.settle(world.admin.topics.route('orders')), { code: 'ADMIN_TOPIC_NOT_FOUND' })
 })
 
-test('a cluster without a standby gets no warning, and hardly waits for a hung broker', async () => {
+test('a cluster without a standby gets no warning, and a hung broker delays the command only briefly', async () => {
   const world = await AdminWorld.start(1, 1)
   const put = (): Promise<CommandOutput> =>
     world.run('kv put', { namespace: 'n', key: 'k', value: 'v' })
@@ -158,7 +158,7 @@ for (const acceptsLoss of [false, true]) {
   }
 }
 
-test('a retirement and its cancellation say what remains at an unreachable site', async () => {
+test('retiring a broker or cancelling that reports what is left to do at an unreachable site', async () => {
   const world = await TwoSites.open('masters')
   const { network } = world.world
   network.block('10.0.2.1', '10.0.1.1')
@@ -184,7 +184,7 @@ test('a retirement and its cancellation say what remains at an unreachable site'
   match(await world.findings(), /broker-2 has no running standby/)
 })
 
-test('a standby that follows a master in service ends the retirement at its own site', async () => {
+test('a standby whose master is back in service cancels the retirement at its own site', async () => {
   const world = await TwoSites.open('masters')
   await retire(world)
   await world.pass(40_000)
@@ -252,7 +252,7 @@ for (const topology of ['masters', 'raft'] as const) {
   })
 }
 
-test('the only ready standby cannot be stopped for a read-only one', async () => {
+test('the only ready standby cannot be stopped if the remaining one is read-only', async () => {
   const world = await TwoSites.open('masters')
   const spare = world.node('10.0.5.3', {
     brokerName: 'broker-1',

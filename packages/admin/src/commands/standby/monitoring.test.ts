@@ -23,7 +23,7 @@ test('reads at a healthy standby site report no missing broker', async () => {
   deepEqual([...transport.scope.problems, ...transport.scope.downMembers], [])
 })
 
-test('a gauge counts the saved ranges until they are resent, and otherwise lists no directory', async (t) => {
+test('a gauge counts the saved ranges until they are resent, and lists no directory while there are none', async (t) => {
   const world = await TwoSites.open('masters')
   const node = world.primaries[0]!
   const scrape = async (): Promise<number | undefined> => {

@@ -10,11 +10,11 @@ import {
 } from '../command.ts'
 import { commandKey, type Remainder, SITE_EFFECTS } from './site-effects.ts'
 
-/** How long a finished command waits for the lookup at least. Only a hung broker makes it wait that long. */
+/** The minimum time limit for the site lookup once the command has finished. Only a hung broker exhausts it. */
 const GRACE_MS = 300
 const SECRET = /secret|password|credentials|token|initAuthenticationUser/i
 
-/** Returns the command with a warning about what remains at the other site, and the primary's address in its errors. */
+/** Wraps a command to warn about what is left to do at the other site, and to add the primary's address to its errors. */
 export function siteAwareCommand(command: AdminCommand): AdminCommand {
   const effect = SITE_EFFECTS.get(commandKey(command))
   const run: AdminCommand['run'] = (context, options) => {
@@ -51,7 +51,7 @@ async function* explainedStream(
   }
 }
 
-/** The lookup runs beside the command, so that a cluster without a standby does not wait for it. */
+/** The lookup runs concurrently with the command, so that a cluster without a standby does not wait for it. */
 async function withRemainder(
   command: AdminCommand,
   remainder: Remainder,
@@ -63,7 +63,7 @@ async function withRemainder(
   const startMs = clock.monotonicMs()
   const lookup = findOtherSite(transport)
   const output = await result
-  // A distant cluster needs more time for both.
+  // In a distant cluster, both the command and the lookup take longer.
   const graceMs = Math.max(GRACE_MS, 2 * (clock.monotonicMs() - startMs))
   const other = await within(clock, graceMs, lookup, null)
   if (other === null || options['isDry'] === true || options['dryRun'] === true) return output

@@ -17,7 +17,7 @@ export interface SiteFacts extends OtherSite {
 export type Remainder = (facts: SiteFacts) => string | null | Promise<string | null>
 
 /**
- * `none`: it changes nothing. `copied`: replication carries its change to the other site. `both`: it acts on both sites.
+ * `none`: the command changes nothing. `copied`: its change is replicated to the other site. `both`: it acts on both sites.
  * `local`: it concerns only this site or one server.
  */
 export type SiteEffect = 'none' | 'copied' | 'both' | 'local' | Remainder
@@ -25,7 +25,7 @@ export type SiteEffect = 'none' | 'copied' | 'both' | 'local' | Remainder
 /** Settings that describe one server or site, so that the other site must not get their values. */
 const LOCAL_SETTING =
   /^(?:brokerIP\d|listenPort|advertisedPort|externalAddress|namesrvAddr|standbyOf|zone|dLeger.*|preferredLeaderId|haAllowedPeers|haMasterAddress|acknowledgedLosses|startAcceptSendRequestTimeStamp)$/
-/** A standby takes these from its primary, unless they are set there. */
+/** A standby inherits these settings from its primary, unless they are set on the standby. */
 const INHERITED_SETTING = /^(?:fileReservedTime|deleteWhen)$/
 
 function repeat(...commands: string[]): string {
@@ -59,7 +59,7 @@ async function brokerSetting({
   return `A standby takes ${key} from its primary. If its own settings have it, run ${commands.join(' and ')}`
 }
 
-/** Returns the addresses of the brokers at the other site that have the name of the one at `address`. */
+/** Returns the addresses of the other site's brokers with the same broker name as the one at `address`. */
 async function counterparts({ transport }: CommandContext, address: unknown): Promise<string[]> {
   const { results } = await tryEach(['site'], String, () => readSite(transport, {}))
   const brokers = results.flatMap((site) => site.brokers)

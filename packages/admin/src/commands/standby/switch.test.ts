@@ -139,7 +139,7 @@ for (const [silentS, limitS] of [
     ok(tookMs < limitS * 1000, `${tookMs} ms`)
   })
 
-/** Whether each name accepts a send at this site. */
+/** Whether each broker name accepts a send at this site. */
 async function accepts(world: TwoSites, { messages }: Admin): Promise<boolean[]> {
   const send = async (name: string): Promise<unknown> =>
     messages.send(
@@ -178,7 +178,7 @@ test('status, doctor, the gauge and the switch agree on readiness at both sites'
   deepEqual(await verdicts(), ['true,false', '1,0,1,0', [true, true], true])
 })
 
-test('a standby that dies before it is prepared leaves every name at the first site', async (t) => {
+test('if a standby dies before it is prepared, every broker name stays at the first site', async (t) => {
   const world = await TwoSites.open('masters')
   interceptStages(t, (stage) => stage === 'prepare' && world.standbys[1]!.kill())
   const { problems } = await world.run('standby switch', { wait: '5' })
@@ -187,7 +187,7 @@ test('a standby that dies before it is prepared leaves every name at the first s
   equal(await cells(world, 'status', 'switchedAtMs'), '0')
 })
 
-test('a name whose commit fails makes the command switch the others back', async (t) => {
+test('if the commit fails for one broker name, the command switches the others back', async (t) => {
   const world = await TwoSites.open('masters')
   interceptStages(t, (stage) => {
     if (stage === 'commit') world.standbys[1]!.simHost.disk.setCapacity(7 * 2 ** 30, 93 * 2 ** 30)
@@ -198,7 +198,7 @@ test('a name whose commit fails makes the command switch the others back', async
   deepEqual(await accepts(world, world.admin), [false, false])
 })
 
-test('in a disaster, a name without a standby does not block the others', async () => {
+test('in a disaster, a broker name without a standby does not block the others', async () => {
   const world = await TwoSites.open('masters')
   for (const node of [...world.primaries, world.standbys[1]!]) node.kill()
   await world.pass(5000)
@@ -210,7 +210,7 @@ test('in a disaster, a name without a standby does not block the others', async 
   deepEqual(await accepts(world, world.admin), [true, false])
 })
 
-test('a read-only standby is promoted in a disaster, and the output has its loss and the cause', async () => {
+test('a read-only standby is promoted in a disaster, and the output shows the loss and why it rejects sends', async () => {
   const world = await TwoSites.open('masters')
   world.standbys[0]!.values.brokerPermission = 4
   await world.boot(world.standbys[0]!)
@@ -241,7 +241,7 @@ test('a switch that has waited for its standby does not warn that it is behind',
   deepEqual([result.problems, isBehind(result)], [[], false])
 })
 
-test('a standby that does not judge itself is judged by the command', async (t) => {
+test('the command checks the readiness of a standby that does not report it', async (t) => {
   const world = await TwoSites.open('masters')
   for (const { broker } of world.standbys) {
     const { site } = broker!.services!
@@ -265,7 +265,7 @@ test('a standby that does not judge itself is judged by the command', async (t) 
 })
 
 for (const isFenced of [false, true])
-  test(`a false alarm is undone ${isFenced ? 'after' : 'before'} the link has returned`, async () => {
+  test(`a mistaken promotion is undone ${isFenced ? 'after' : 'before'} the link is restored`, async () => {
     const world = await TwoSites.open('raft')
     const bodies = async (): Promise<string[]> => {
       const all: string[] = []

@@ -39,7 +39,7 @@ export const standbyUndo: AdminCommand = command<SiteSelection>({
       problems: result.problems,
     }
     for await (const page of pages) {
-      // A site that is still cut off is expected here, and has its warning.
+      // An unreachable site is expected here, and a warning already reports it.
       const own = (page.problems ?? []).filter(({ code }) => hasRejoined || !UNREACHABLE.test(code))
       yield {
         ...page,

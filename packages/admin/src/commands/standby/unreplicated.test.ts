@@ -80,7 +80,7 @@ async function transact(
   })
 }
 
-/** Sends a consumer's failure of a message in queue 1 back to the first site. A `delayLevel` of -1 makes a dead letter. */
+/** Sends a failed message of queue 1 back to the first site, like a consumer. A `delayLevel` of -1 dead-letters it. */
 function fail(
   world: TwoSites,
   topic: string,
@@ -282,7 +282,7 @@ test('a retry or dead letter is resent if only its original was replicated', asy
 })
 
 interface Kind {
-  /** The topic in which it arrives. Default `orders`. */
+  /** The topic in which the message arrives. Default `orders`. */
   readonly in?: string
   readonly properties?: Record<string, string>
   readonly send?: (world: TwoSites, id: string) => Promise<unknown>
@@ -347,7 +347,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   },
 }
 
-test('every kind of message is resent once, also behind a message that stays pending', async () => {
+test('every kind of message is resent once, even if it follows a message that stays pending', async () => {
   const world = await TwoSites.open('masters')
   const idOf = (name: string): string => name.replace(/\W+/g, '-')
   const lite = { type: 'lite' } as const

@@ -106,7 +106,7 @@ test('doctor and the metrics name a disk that a backlog saturates, and the group
   deepEqual(metric(broker, 'storage_read_bytes_total', 'backup'), [0])
 })
 
-test('doctor and a metric name a read that hangs, until it returns', async () => {
+test('doctor and a metric report a hung read until it returns', async () => {
   const world = await AdminWorld.start(1, 0)
   const { broker, client, node, queue } = await withBacklogOnDisk(world, 1)
   node.simHost.disk.faults.failWhen(
@@ -223,7 +223,7 @@ test('a broker without a load summary gets no check, and a malformed one is not 
   equal(checkLoad('a', new Map([[LOAD_SUMMARY_KEY, '{"links":7}']]))[0]!.status, 'skipped')
 })
 
-test('a main thread that is busy for a minute is reported by doctor and a metric, until it has time again', async () => {
+test('doctor and a metric report a main thread that is busy for a minute, until the load drops', async () => {
   const world = new AdminWorld(1)
   await world.startNameServer()
   const node = world.node('10.0.0.1', { brokerName: 'broker-1' })

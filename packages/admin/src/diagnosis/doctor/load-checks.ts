@@ -1,4 +1,4 @@
-// Names a saturated main thread, disk or replication link, and what uses it.
+// Reports a saturated main thread, disk or replication link, and the source of the load.
 import type { DiskLoadSummary, LinkLoadSummary, ReadRate } from '@apogee/protocol'
 import { loadOf } from '../../operations/load-status.ts'
 import { bytesText, type Check, info, skipped, warning } from './check.ts'

@@ -7,7 +7,7 @@ import type { BrokerStatus } from '../../operations/where.ts'
 import { brokerTarget, type Check, problem, warning } from './check.ts'
 
 const ID = 'write-permission'
-/** The checks that can have reported the same cause. */
+/** The checks that may already have reported the same cause. */
 const RELATED: readonly string[] = [ID, 'disk', 'replication']
 
 type Member = BrokerStatus & { readonly config: ReadonlyMap<string, string> }

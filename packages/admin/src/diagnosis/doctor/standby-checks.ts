@@ -11,7 +11,7 @@ import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { brokerTarget, type Check, info, ok, problem, skipped, warning } from './check.ts'
 
 const ID = 'standby'
-/** For a standby that does not judge its readiness: the threshold of the alert ApogeeStandbyBehind. */
+/** The threshold of the alert ApogeeStandbyBehind. It applies to a standby that does not report its readiness. */
 const LAG_WARNING_MS = 60_000
 const RESEED_SHOWN_MS = 86_400_000
 

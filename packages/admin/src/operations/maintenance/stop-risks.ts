@@ -69,7 +69,7 @@ function standbyRisks(target: Replica, replicas: readonly Replica[]): StopRisk[]
   const canReplace = ({ obstacle, runtime }: Replica): boolean => {
     const site = siteOf(runtime)
     if (!site?.canBePromoted || hindersTakeOver(obstacle, target.obstacle)) return false
-    // A problem that the stopping standby has too, such as a lost primary, is no reason to keep it.
+    // A problem that both standbys have, such as a lost primary, is no reason to refuse the stop.
     const isShared = (code: string): boolean =>
       own?.notReady?.some((one) => one.code === code) === true
     if (site.notReady?.some(({ code }) => !isShared(code))) return false

@@ -48,7 +48,7 @@ export class Deletions {
     this.master = master
   }
 
-  /** Must see every record of the saved log, in order, before the first question. */
+  /** Must be called for every record of the saved log, in order, before the first query. */
   note(record: FoundMessage): void {
     const { physicalOffset: offset, storeMs } = record
     if (this.last?.end === Number.POSITIVE_INFINITY) this.last.end = offset
@@ -58,7 +58,7 @@ export class Deletions {
     for (const topic of topics) this.saved.set(topic, this.last)
   }
 
-  /** Whether a deletion would have removed this message. A retry goes with its topic, but a dead letter does not. */
+  /** Whether a deletion would have removed this message. A retry is deleted with its topic, but a dead letter is not. */
   async voids({ forkAt, record }: SavedEntry): Promise<boolean> {
     const { physicalOffset, properties, storeMs, topic } = record
     const group = failedGroupOf(record)
@@ -74,7 +74,7 @@ export class Deletions {
     return false
   }
 
-  /** Whether `voids` is certain. Deletion records expire with the log, and a full disk can refuse the deleting record. */
+  /** Whether `voids` is reliable. Deletion records expire with the log, and a full disk can prevent writing one. */
   async isComplete({ forkAt, record }: SavedEntry): Promise<boolean> {
     const { runtime } = this.master
     if ((runtimeNumber(runtime, 'commitLogMinOffset') ?? 0) > forkAt) return false
@@ -88,14 +88,14 @@ export class Deletions {
     const own = this.saved.get(topic)
     if (own !== undefined && own.offset <= end && end <= own.end)
       return (await this.primaryRecordAt(own.offset))?.storeMs !== own.storeMs
-    // An empty log gets no deleting record, and a restart drops that deletion, so it is newer than the switch.
+    // A deletion in an empty log writes no record and is forgotten at a restart, so it happened after the switch.
     if (end > forkAt || end === 0) return true
     // A Raft group stores the end of the deleting record, and other brokers its start.
     const record = await this.primaryRecordAt(forkAt)
     return record !== null && topicsDeletedBy(record).includes(topic)
   }
 
-  /** Whether the primary's deletion is older than a message, which then belongs to a later topic of that name. */
+  /** Whether the primary's deletion is older than a message, which then belongs to the recreated topic. */
   private async predates(topic: string, storeMs: number): Promise<boolean> {
     const { runtime } = this.master
     const end = (await this.read()).topics.get(topic)!

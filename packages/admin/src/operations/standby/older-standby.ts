@@ -1,4 +1,4 @@
-// A standby that runs Apogee 0.9.0 does not judge its readiness. This does so from outside, as far as that is possible.
+// A standby that runs Apogee 0.9.0 does not report its readiness. This module checks it remotely, as far as possible.
 import { dataSettingChanges, NotReady, type SiteProblem } from '@apogee/protocol'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { tryEach } from '../answers.ts'

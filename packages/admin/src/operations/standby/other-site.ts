@@ -16,11 +16,11 @@ export interface OtherSite {
 }
 
 const TIMEOUT_MS = 1500
-/** Once a broker has responded that it has no standby, the others get only this long. */
+/** Once one broker has responded that it has no standby, the timeout for the others is this short. */
 const STRAGGLER_MS = 100
 const PROBES_MAX = 8
 
-/** Resolves to null if the cluster has none, or if no broker tells in time. It never contacts that site. */
+/** Resolves to null if the cluster has no other site, or no broker reports one in time. Never contacts that site. */
 export async function findOtherSite(patient: AdminTransport): Promise<OtherSite | null> {
   const transport = patient.sparing(TIMEOUT_MS)
   transport.scope = null
@@ -85,7 +85,7 @@ export async function primarySiteHint(
   return `${advice}: ${words === null ? `-n ${shellWord(nameservers.join(';'))}` : atSite(words, nameservers)}`
 }
 
-/** Names the primary's NameServers in an error about a standby site. `words` are those of the command that has failed. */
+/** Adds the primary's NameServers to an error about a standby site. `words` are the words of the failed command. */
 export async function withPrimarySite(
   transport: AdminTransport,
   error: unknown,

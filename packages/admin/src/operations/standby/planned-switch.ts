@@ -25,7 +25,7 @@ export const WAIT_MS = 120_000
 export const RETRY_MS = 1000
 const ABORT_TIMEOUT_MS = 3000
 const COMMIT_RETRY_MS = 200
-/** Writes are stopped meanwhile, so the other names must be switched back soon. */
+/** Writes are stopped during this time, so the other broker names must be switched back soon. */
 const COMMIT_MS = 10_000
 /** Only the operator can remove these causes. */
 const LASTING =
@@ -45,7 +45,7 @@ export function isLasting({ message, retriable }: Problem): boolean {
   return !retriable || LASTING.test(message)
 }
 
-/** Resolves to the problems of the names that were not switched. Each has the name as its target. */
+/** Resolves to the problems of the broker names that were not switched. A problem's target is its broker name. */
 export async function switchTogether(
   transport: AdminTransport,
   names: readonly NamePlan[],
@@ -92,7 +92,7 @@ class Attempt {
     })
   }
 
-  /** The other names must not pause again and again for one that is behind or down. */
+  /** Checks readiness first, so that a standby that is behind or down does not repeatedly pause the other names. */
   private async findUnready(names: readonly NamePlan[]): Promise<Problem | null> {
     if (names.length < 2) return null
     const { brokers } = await readSite(this.transport, this.options)
@@ -123,7 +123,7 @@ class Attempt {
     return failure
   }
 
-  /** Either end can make the primary resume, so one of them may be down. */
+  /** Either the standby or the primary can process the abort, so one of them may be down. */
   private async abort({ broker, there }: NamePlan): Promise<void> {
     const primaries = there.filter(knowsStages).map(({ address }) => address)
     const addresses = new Set([broker!.address, ...primaries, broker!.site!.source ?? []].flat())

@@ -33,7 +33,7 @@ interface Settings {
   readonly hasKeyIndex: boolean
 }
 
-/** A topic as it was at its first use, so that the messages of a group get one queue. */
+/** A topic's state is cached at its first use, so that all messages of a message group go to one queue. */
 interface KnownTopic {
   readonly route: TopicRouteData
   readonly isOrdered: boolean
@@ -66,14 +66,14 @@ export class ResendTarget {
     const group = failedGroupOf(record)
     const isAtMaster = async (place: string): Promise<boolean> => {
       const copies = await copiesAt(this.transport, this.master, place, record)
-      // An earlier failure has the same ID.
+      // An earlier failed delivery of the message has the same ID.
       return copies.some((one) => group === null || one.physicalOffset >= forkAt || one.waitsFor)
     }
     if (isRetryTopic(topic)) {
       const places = [destinationOf(record), RETRY_GROUP_TOPIC_PREFIX + group, dlqTopicOf(group!)]
       return (await Promise.all([...new Set(places)].map(isAtMaster))).includes(true)
     }
-    // While its own broker was read-only, an earlier resend has used another one.
+    // An earlier resend may have used another broker while this one was read-only.
     const brokers = (await this.topicOf(record))?.route.brokerDatas ?? []
     const others = brokers.flatMap(({ brokerAddrs, brokerName }) => {
       const address = brokerAddrs.get(0)
@@ -88,7 +88,7 @@ export class ResendTarget {
     return own || results.flat().length > 0
   }
 
-  /** Returns a key that the messages share which must stay in order with this one; null if there are none. */
+  /** Returns a key shared by all messages that must stay in order with this one; null if there are none. */
   async sequenceOf(message: FoundMessage): Promise<string | null> {
     const { properties, queueId, topic } = message
     if (failedGroupOf(message) !== null) return null
@@ -98,13 +98,13 @@ export class ResendTarget {
     return (await this.topicOf(message))?.isOrdered ? `${topic} queue ${queueId}` : null
   }
 
-  /** With `mayCreate`, a broker that creates topics by itself does so for a message whose topic is missing. */
+  /** With `mayCreate`, a missing topic is created if the broker creates topics automatically. */
   async send(message: FoundMessage, mayCreate: boolean): Promise<void> {
     const { address, brokerName } = this.master
     const topic = destinationOf(message)
     const isFailure = failedGroupOf(message) !== null
     const known = isRetryTopic(topic) ? null : await this.topicOf(message)
-    // Every broker creates retry topics. It would not create a topic with lite topics.
+    // Every broker creates retry topics automatically, but none creates the parent of lite topics.
     const isLite = isLiteQueue(message.topic)
     const isCreated = mayCreate && !isLite && (await this.settings()).createsTopics
     if (known === null && !isRetryTopic(topic) && !isCreated) throw this.noTopic(topic, isLite)
@@ -136,7 +136,7 @@ export class ResendTarget {
   }
 }
 
-/** A broker takes the first form of POP's retry topic for that of another group. It moves pull retries to POP itself. */
+/** A broker would mistake a POP v1 retry topic for another group's. It moves retries from the pull retry topic to POP. */
 function destinationOf(message: FoundMessage): string {
   const { topic } = message
   if (!isRetryTopic(topic) || topic.includes('+')) return topicOfLiteQueue(topic)

@@ -15,7 +15,7 @@ type Tail = SavedTail & { readonly address: string }
 
 export interface SavedEntry {
   readonly record: FoundMessage
-  /** The start of its range. From there on, the primary's log can have other records. */
+  /** The start of the record's range. From that offset on, the primary's log may have different records. */
   readonly forkAt: number
   readonly isResolved: boolean
 }
@@ -78,7 +78,7 @@ export class SavedLog {
     for await (const { isResolved, record } of entries) if (!isResolved) yield record
   }
 
-  /** Like `records`, but includes the resolved records of unfinished ranges, on which the others can depend. */
+  /** Like `records`, but includes the resolved records of unfinished ranges, on which pending records may depend. */
   entries(signal?: AbortSignal): AsyncGenerator<SavedEntry> {
     const { unfinished } = this
     return this.read(
@@ -108,7 +108,7 @@ export class SavedLog {
     return this.tails.filter(({ end, resolvedTo }) => resolvedTo < end)
   }
 
-  /** Holds one page of each file. */
+  /** Keeps one page of each file in memory. */
   private async *read(
     isReadWhole: (tail: Tail) => boolean,
     signal?: AbortSignal,

@@ -55,7 +55,7 @@ export function asSent(record: FoundMessage, levels: DelayLevels): FoundMessage 
 export function failedGroupOf(record: FoundMessage): string | null {
   const topic = realTopicOf(record)
   if (!isRetryTopic(topic) && !isDlqTopic(topic)) return null
-  // The first form of POP's retry topic does not show where the group's name ends.
+  // The name of a POP v1 retry topic does not show where the group's name ends.
   const origin = record.properties.get(MessageConst.ORIGIN_GROUP)
   if (origin !== undefined && popNormalTopicOf(topic, origin) !== topic) return origin
   return ownerInRetryTopicV2(topic)?.group ?? topic.replace(/^%(?:RETRY|DLQ)%/, '')

@@ -10,7 +10,7 @@ import {
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { RuntimeInfo } from '../runtime-values.ts'
 
-/** In the message of every error for which `withPrimarySite` finds the primary's NameServers. */
+/** This text is in the message of every error to which `withPrimarySite` adds the primary's NameServers. */
 export const STANDBY_SITE = 'this is a standby site'
 
 /** Null for a broker that did not respond, knows no other site, or reports a status that this version cannot read. */

@@ -92,7 +92,7 @@ export function readOtherSites(
   )
 }
 
-/** Returns the names to switch. One that a site has retired counts only if the other site runs it as the primary. */
+/** Returns the broker names to switch. A name retired at one site is included only if the other site is its primary. */
 export function liveNames(sites: readonly Site[]): string[] {
   const retired = new Set(sites.flatMap((site) => site.retired))
   const brokers = sites.flatMap((site) => site.brokers)

@@ -29,7 +29,7 @@ export interface BrokerSite extends BrokerTarget {
   readonly name: string
   /** Null if the broker knows no other site. */
   readonly site: SiteStatus | null
-  /** The messages of its broker name that await `resend`. Null if it knows no other site and has saved none. */
+  /** The messages of this broker name that await `resend`. Null if the broker knows no other site and has saved none. */
   readonly saved: SavedCount | null
 }
 
@@ -74,8 +74,8 @@ export class StandbyOperations {
 
   /**
    * Makes this site the primary, and waits until each broker name accepts sends here. Rejects with ADMIN_REFUSED before any
-   * change if the plan has obstacles. Names that fail later are in `problems`. Without `acceptsLoss`, the others are then
-   * switched back.
+   * change if the plan has obstacles. Names that fail later are in `problems`; without `acceptsLoss`, the other names are
+   * then switched back.
    */
   async switch(options: SwitchOptions = {}): Promise<SwitchResult> {
     const { names, plan } = await planSwitch(this.transport, options)
@@ -98,7 +98,7 @@ export class StandbyOperations {
     return {
       results,
       problems: [...skipped, ...problems],
-      // The switch has waited for a standby that was behind, or reports that as a problem.
+      // Drop the lag warnings: the switch has either waited for the standby or reported a problem.
       warnings: plan.warnings.filter((text) => !text.endsWith(`[${NotReady.BEHIND}]`)),
       standbyOf: (await isConfigured) ? null : (known[0] ?? namesrvAddrs.join(';')),
     }
@@ -112,7 +112,7 @@ export class StandbyOperations {
     const { clock } = this.transport
     const endMs = clock.monotonicMs() + SWITCH_TIMEOUT_MS
     const isLate = (): boolean => clock.monotonicMs() >= endMs
-    // The link can return at any moment, and the brokers then restart.
+    // The link may be restored at any moment, and the brokers then restart.
     for (;;) {
       const result = await this.switch({
         ...options,

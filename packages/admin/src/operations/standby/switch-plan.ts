@@ -36,7 +36,7 @@ export interface SwitchStep {
   /** Store time of its last record; 0 without one. */
   readonly lastMessageAtMs: number
   readonly lag: StandbyLag | null
-  /** With `none`: whether this primary overrules any promotion of the other site up to now. */
+  /** With the action `none`: whether this primary overrides all earlier promotions of the other site. */
   readonly overrules?: boolean
 }
 
@@ -44,7 +44,7 @@ export interface SwitchPlan {
   readonly steps: readonly SwitchStep[]
   /** If there are any, no broker name is switched. */
   readonly obstacles: readonly string[]
-  /** In a disaster, the obstacles of single broker names. The other names are switched. */
+  /** In a disaster, the obstacles that block individual broker names. The other names are switched. */
   readonly skipped: readonly { readonly brokerName: string; readonly reason: string }[]
   readonly warnings: readonly string[]
 }
@@ -120,7 +120,7 @@ export function requireUnblocked({ obstacles }: SwitchPlan): void {
     throw new AdminError(AdminErrorCode.REFUSED, `nothing was switched: ${obstacles.join('; ')}`)
 }
 
-/** While every primary runs, applications must be able to stay with them, so one obstacle stops all names. */
+/** While all primaries run, applications must be able to keep using them, so one obstacle blocks all broker names. */
 function splitObstacles(
   names: readonly NamePlan[],
   { acceptsLoss }: SwitchPlanOptions,
@@ -260,7 +260,7 @@ async function withReadiness(
     return code === NotReady.SETTINGS || (hasPrimary && REJECTING.includes(code))
   }
   for (const reason of reasons ?? []) {
-    // The plan has said what the link costs.
+    // The plan already reports the loss that the broken link causes.
     if (action === 'promote' && ![...REJECTING, ...LOSING].includes(reason.code)) continue
     const text = `the standby of ${brokerName} is not ready: ${reason.message} [${reason.code}]`
     const isWaivable = withoutSettings([reason]).length === 0

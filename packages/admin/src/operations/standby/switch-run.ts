@@ -41,7 +41,7 @@ export async function runSwitch(
     return { results: all.flatMap(({ results }) => results), problems: problemsOf(...all) }
   }
   if (options.acceptsLoss) {
-    // A name that was promoted is a result even if it rejects sends, because its loss must be reported.
+    // A promoted broker name is a result even if it rejects sends, because its loss must be reported.
     const takenOver = new Map<string, SwitchStep>()
     const { problems, results } = await each(names, async (name) => {
       const step = await takeOver(transport, name, options)
@@ -71,7 +71,7 @@ function isAbout(problems: readonly Problem[], { brokerName }: SwitchStep): bool
   return problems.some(({ target }) => target === brokerName)
 }
 
-/** Makes one name primary, with a loss if its other site is unreachable. */
+/** Makes this site the primary of one broker name, with data loss if the other site is unreachable. */
 async function takeOver(
   transport: AdminTransport,
   name: NamePlan,
@@ -117,7 +117,7 @@ async function asPromotion(transport: AdminTransport, step: SwitchStep): Promise
   }
 }
 
-/** A large store can take long to open. Once the promoted broker runs, it gets less time. */
+/** A large store can take a long time to open. Once the promoted broker is running, a shorter timeout applies. */
 async function untilWritable(
   transport: AdminTransport,
   { broker, step }: NamePlan,
@@ -158,7 +158,7 @@ async function rejectionOf(
 ): Promise<SendObstacle | null> {
   const facts = (await readSendFacts(transport, [master])).get(master.address)
   const obstacle = sendObstacleOf(master, facts) ?? slaveShortage(master, facts?.config)
-  // A retirement has begun at the other site.
+  // The broker's retirement was started at the other site.
   const isRetiring = obstacle?.kind === 'route' && runtimeNumber(master.runtime, 'retirementStage')
   const isIntended = isRetiring || (obstacle?.kind === 'setting' && ignoresSettings)
   return isIntended ? null : obstacle
@@ -179,7 +179,7 @@ function slaveShortage(
     : null
 }
 
-/** Returns a name to the site that the applications still use. Resolves to the outcome, as a problem of the switch. */
+/** Switches a broker name back to the site that applications still use. Resolves to the outcome, as a problem. */
 async function switchBack(
   transport: AdminTransport,
   { broker, step: { brokerName } }: NamePlan,
@@ -221,7 +221,7 @@ async function switchBack(
   }
 }
 
-/** Whether the promoted broker shows that it has stored nothing beyond `logEnd`, and is not about to. */
+/** Whether the promoted broker reports that it has stored nothing beyond `logEnd`, and has no such write pending. */
 async function hasNothingBeyond(
   transport: AdminTransport,
   promoted: SiteBroker,

@@ -35,12 +35,12 @@ type Status = UnreplicatedRecord['status']
 type Outcome = 'pending' | 'resent' | 'dismissed'
 
 const PAGE_RECORDS = 100
-/** Each one can take a timeout, so the work on a broker name ends after this many in a row. */
+/** Each failure can last a whole timeout, so the pass over a broker name ends after this many in a row. */
 const UNANSWERED_MAX = 3
-/** The same after failures in this many topics or message groups, which must be remembered. */
+/** The pass also ends after failures in this many topics or message groups, because each one is kept in memory. */
 const FAILURES_MAX = 100_000
 
-/** Gives every message that needs it this outcome. A message that fails stays pending. */
+/** Applies `outcome` to every pending message that needs it. A message that fails stays pending. */
 export async function* walkUnreplicated(
   transport: AdminTransport,
   outcome: Outcome,
@@ -94,7 +94,7 @@ export async function* walkUnreplicated(
 
 /**
  * One pass over the saved log of a broker name. The brokers store only the offset of the first pending message, so a later
- * pass looks up the messages behind it at the primary.
+ * pass checks at the primary whether the messages after it were already resent.
  */
 class LogWalk {
   private readonly log: SavedLog
