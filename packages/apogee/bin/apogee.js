@@ -36,7 +36,7 @@ function modulesFolder() {
   const name = 'node_modules'
   const at = folder.lastIndexOf(name)
   if (at >= 0) return folder.slice(0, at + name.length)
-  // In an archive, the package has its own.
+  // In an archive, the package has its own node_modules.
   const own = join(folder, '..', name)
   return !isCheckout && existsSync(own) ? own : join(folder, '../../..', name)
 }
@@ -59,8 +59,8 @@ function quietSqlite() {
 }
 
 /**
- * Stripping types is not enough: the sources use the syntax and the library of the pinned version. Without that Node, they
- * are tried on any that has `await using`.
+ * Stripping types is not enough: the sources use the syntax and the library of the pinned Node version. If that version is
+ * not installed, any Node that supports `await using` is tried.
  */
 async function runsSources() {
   const major = Number.parseInt(process.versions.node, 10)

@@ -119,7 +119,7 @@ export function systemProblem(error: unknown): SystemProblem | null {
   const name =
     (isVague ? whyNotWritable(String(path)) : null) ?? errnoName(code, errno, process.platform)
   const kind = diskErrorKind({ code: name })
-  // Sockets fail with the same codes as a file system that has lost its server.
+  // Sockets fail with the same codes as a network file system whose server is down.
   if (kind === 'unreachable' && (typeof path !== 'string' || failed === 'connect')) return null
   const explain = BY_ERRNO[name] ?? BY_KIND[kind]
   if (explain === undefined) return null

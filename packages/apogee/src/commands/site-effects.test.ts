@@ -9,7 +9,7 @@ import { allCommands } from '../testing/all-commands.ts'
 import { runCli } from '../testing/run-cli.ts'
 import { declaresSiteEffect } from './site-effects.ts'
 
-test('every command declares what it means for the other site', async () => {
+test('every command declares its effect on the other site', async () => {
   const keyOf = (name: string): string => {
     const found = adminCommands.find((one) => `admin ${one.name}` === name)
     return found === undefined ? name : commandKey(found)
@@ -28,7 +28,7 @@ test('every command declares what it means for the other site', async () => {
   )
 })
 
-test('access enable names the other site that a file or its store knows', async (t) => {
+test('access enable reports the other site if a configuration file or its store refers to one', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'apogee-sites-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const enable = async (name: string, setting = '', site = {}): Promise<string> => {

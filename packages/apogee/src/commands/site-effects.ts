@@ -1,4 +1,4 @@
-// The effect of the program's own commands on a cluster with two sites. The administration has its own table.
+// The effect of the program's own commands on a cluster with two sites. The admin commands have a separate table.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { shellWord } from '@apogee/base'
@@ -6,7 +6,7 @@ import { shellWord } from '@apogee/base'
 /** As for the administration commands. */
 type Effect = 'none' | 'copied' | 'both' | 'local'
 
-/** For each command that leaves something to do at the other site: the text, for that site's value of namesrvAddr. */
+/** The advice of each command that leaves work to do at the other site. `site` is that site's namesrvAddr. */
 export const REMAINDERS = {
   'access enable': (site: string): string =>
     `Enable it at the other site too, with a copy of the same secrets, and restart its servers. Replication between the sites can stop until both have it. Then check \`apogee standby status -n ${shellWord(site)}\``,

@@ -95,7 +95,7 @@ test('several masters share topics, and each NameServer knows all of them', asyn
   )
 })
 
-test('a mistyped option causes a warning that names the right one', async (t) => {
+test('a mistyped option causes a warning that suggests the correct name', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => {})
   const mistyped = { topic: ['orders'], topics: { orders: { queue: 4 } } } as object
   await using _cluster = await startCluster(mistyped)

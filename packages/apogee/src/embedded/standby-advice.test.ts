@@ -1,4 +1,4 @@
-// The commands that the program prints for two sites are run as they stand.
+// Runs the commands that the program prints for two sites, exactly as printed.
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { type CliResult, runCli } from '../testing/run-cli.ts'
@@ -11,7 +11,7 @@ function run(line: string): Promise<CliResult> {
   return runCli(line.split(' '), { environment: {} })
 }
 
-/** Repeats a command until its output has advice that begins with `words`. Returns that advice without the program. */
+/** Repeats a command until it advises a command that begins with `words`. Returns that command without `apogee`. */
 async function adviceOf(site: Cluster, line: string, words: string): Promise<string> {
   const endMs = Date.now() + PATIENT.timeoutMs
   for (;;) {

@@ -72,7 +72,7 @@ for (const mode of ['raft', 'sync-replica'] as const) {
   })
 }
 
-test('a restore names the standby site of the broker that was backed up', async (t) => {
+test('a restore reports the standby site of the broker that was backed up', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'apogee-standby-'))
   t.after(() => rmSync(folder, { recursive: true }))
   await using first = await startCluster({ standby: true, topics: { orders: 1 }, users: {} })

@@ -14,7 +14,7 @@ function start() {
   return { clock, closed, open }
 }
 
-test('a silent connection stays open for 120 s', () => {
+test('a connection that sends nothing stays open for 120 s', () => {
   const { clock, closed, open } = start()
   open(0)
   clock.advance(119_000)

@@ -1,6 +1,6 @@
 import type { Clock, Socket, Timer } from '@apogee/env'
 
-/** Connections that may be open without having sent a byte, and for how long: Apache's idle limit. */
+/** How many connections may be open without having sent a byte, and for how long (Apache's idle limit). */
 const UNDECIDED_MAX = 16_000
 const FIRST_BYTE_MS = 120_000
 /** A remoting frame begins with its length, which is at most 16 MiB. HTTP/2 begins with "PRI". */

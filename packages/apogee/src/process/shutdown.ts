@@ -32,7 +32,7 @@ const WRITES_MS = 5000
  * acknowledged nothing, so that the process can end without it; the next start recovers the store and waits again.
  */
 const START_WAIT_MS = 2000
-/** A read that is only slow gets this long to return, so that the process can exit with its code. */
+/** How long a slow read may take to return, so that the process can still exit with its exit code. */
 const SLOW_READ_MS = 3000
 const POLL_MS = 50
 const SIGNAL_CODES = { SIGINT: 130, SIGTERM: 143 } as const
@@ -156,7 +156,7 @@ export class Shutdown {
     })
   }
 
-  /** Node.js waits for its threads when it exits, and one that is stuck in a read ends only with the process. */
+  /** Node.js waits for its threads on exit, and a thread that is stuck in a read ends only if the process is killed. */
   private exit(code: number): never {
     if (readThreads.isStuck) {
       this.deps.log.warn(

@@ -62,7 +62,7 @@ test('the context in use signs when -n or NAMESRV_ADDR names its own NameServers
   equal(resolveConnection({ namesrvAddr: 'dev' }, {}, () => withTls).credentials, null)
 })
 
-test('the only context with the NameServers of -n signs, so that advice for another site can be pasted', () => {
+test('-n uses the credentials of the only context with those NameServers, so commands for another site can be pasted', () => {
   const other = { nameservers: ['site-b:9876'], accessKey: 'b-key', secretKey: 'b-secret' }
   const keyWith = (more: object): string | undefined => {
     const file = { current: 'dev', contexts: { ...FILE.contexts, ...more } }

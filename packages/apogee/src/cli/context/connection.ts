@@ -108,8 +108,8 @@ function contextToUse(
 }
 
 /**
- * Returns a context that has all these NameServers, preferably the one in use. One with TLS is left out, so that
- * its keys are never sent in plain text.
+ * Returns a context that has all these NameServers, preferably the current one. Contexts with TLS are excluded, so that
+ * their keys are never sent in plain text.
  */
 function ownerOf(nameservers: readonly string[], load: () => Contexts): Context | undefined {
   try {
@@ -119,7 +119,7 @@ function ownerOf(nameservers: readonly string[], load: () => Contexts): Context 
         context.tls === undefined &&
         nameservers.every((address) => context.nameservers.includes(address)),
     )
-    // Several contexts for one cluster are different users, and choosing one could exceed the caller's intent.
+    // Several contexts for one cluster are different users, and guessing could grant unintended permissions.
     const [owner] = owners.length === 1 ? owners : owners.filter(([name]) => name === current)
     return owner?.[1]
   } catch {

@@ -64,7 +64,7 @@ function raftLines({ brokerId, brokerName }: PlannedBroker, members: readonly Me
   ]
 }
 
-/** Joins the lines of a file. A setting replaces the usual line of its key, because servers warn of a repeated key. */
+/** Joins the lines of a file. A given setting replaces the default line, because servers warn about duplicates. */
 export function confText(usual: readonly string[], settings: readonly Setting[] = []): string {
   const chosen = new Map(
     settings.map(({ key, value }) => [key, `${key} = ${propertyValue(value)}`]),

@@ -118,7 +118,7 @@ test('the process ends with a killed parent, even during an advance and with its
   equal((await lines.next()).done, true)
 })
 
-test('the process ends during an advance when its output is closed, as behind a launcher', async (t) => {
+test('the process exits during an advance when its output is closed, as when a launcher has started it', async (t) => {
   const { ask, child } = run(t)
   await ask(START)
   child.stdin.write('{"op":"advance","ms":31536000000}\n')

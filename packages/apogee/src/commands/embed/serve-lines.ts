@@ -7,9 +7,9 @@ import { invalidRequest, parseRequest } from './requests.ts'
 
 export const LINE_BYTES_MAX: number = 1024 * 1024
 const PARENT_POLL_MS = 500
-/** During a request, a space is written after this many polls. */
+/** During a request, a space is written after this many polls to detect a closed output. */
 const PROBE_POLLS = 2
-/** Log lines are dropped while this many wait for a parent that does not read stderr. */
+/** Log lines are dropped while this many are queued because the parent does not read stderr. */
 const UNREAD_LOG_LINES_MAX = 1000
 const NEWLINE = 0x0a
 
@@ -57,7 +57,7 @@ async function respond(cluster: ControlledCluster, line: string | null): Promise
   }
 }
 
-/** Yields null in place of a line that is too long, and keeps none of it. */
+/** Yields null in place of a line that is too long, and does not buffer that line. */
 async function* linesOf(input: AsyncIterable<Buffer>): AsyncGenerator<string | null> {
   let parts: Buffer[] = []
   let bytes = 0
@@ -82,7 +82,7 @@ async function* linesOf(input: AsyncIterable<Buffer>): AsyncGenerator<string | n
   if (bytes > 0) yield take()
 }
 
-/** An orphan gets a new parent, except on Windows, where it keeps the ID of the dead one. */
+/** An orphan gets a new parent, except on Windows, where it keeps the dead parent's process ID. */
 function isParent(pid: number): boolean {
   if (process.platform !== 'win32') return process.ppid === pid
   try {

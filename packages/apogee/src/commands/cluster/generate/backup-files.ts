@@ -33,7 +33,7 @@ function backupUnit(layout: Layout): string {
   const { backupDir, secure, tlsCert } = layout.options
   const tls = tlsCert === undefined ? '' : ` --tls-ca ${TLS_DIR}/ca.pem`
   const command = `apogee backup -b %i --to ${backupDir}/%i${tls}`
-  // The servers' own user keeps working when the administrator's password changes.
+  // The servers' account keeps working when the administrator's password changes.
   const credentials = `APOGEE_ACCESS_KEY=${SERVER_USER} APOGEE_SECRET_KEY="$$(cat ${SECRETS_DIR}/cluster.secret)"`
   return textOf([
     '[Unit]',

@@ -4,7 +4,7 @@ import type { Texts } from './cluster-files.ts'
 
 export interface Change {
   readonly file: string
-  /** An edited file is `kept` if its generated text is the same as before. Otherwise, it must be `replaced`. */
+  /** An edited file is `kept` if the text generated for it has not changed. Otherwise, it must be `replaced`. */
   readonly change: 'added' | 'changed' | 'kept' | 'replaced'
   /** The names of the settings that differ. Their values may be secrets. */
   readonly settings: readonly string[]

@@ -5,7 +5,7 @@ import type { Session } from '../../../cli/session.ts'
 import { CLUSTER_MODES, MASTERS_MAX, RAFT_ALIAS, SLAVES_MAX } from '../cluster-plan.ts'
 import type { GenerateFlags } from './generate.ts'
 
-/** The units have no privileges, so they cannot listen on a lower port. */
+/** The systemd units run unprivileged, so they cannot listen on a lower port. */
 const UNPRIVILEGED_PORT_MIN = 1024
 
 /** Adds `apogee cluster generate`. */

@@ -147,7 +147,7 @@ test('invalid options get an error and no output', async (t) => {
   }
 })
 
-test('another host and group keep the names, ports and secrets, and the changes are listed', async (t) => {
+test('adding a host and a group keeps the names, ports and secrets, and the changes are listed', async (t) => {
   const output = new Output(t)
   await output.generate(`${RAFT} --secure --set fileReservedTime=24`)
   const before = output.files()
@@ -184,7 +184,7 @@ test('the value of a setting reaches the broker unchanged', async (t) => {
   )
 })
 
-test('the page lists every port that clients use, including the VIP channel', async (t) => {
+test('the generated README lists every port that clients use, including the VIP channel', async (t) => {
   const output = new Output(t)
   await output.generate(RAFT)
   match(output.text('README.md'), /^\| mq1 \| 9876, 10909, 10911, /m)
@@ -225,7 +225,7 @@ test('an edited file is kept, and is replaced only with --force, which saves it'
   )
 })
 
-test('files of another origin and a damaged state are not overwritten', async (t) => {
+test('files that the generator did not write and a damaged state file are not overwritten', async (t) => {
   const output = new Output(t)
   mkdirSync(output.dir)
   writeFileSync(join(output.dir, 'README.md'), 'mine')
@@ -256,7 +256,7 @@ test('only the owner can read secrets, which are never printed or silently renew
   match((await output.attempt('')).err, /admin.password is missing or empty/)
 })
 
-test('each machine gets its own certificate, which must list it', async (t) => {
+test('each machine gets its own certificate, which must list its host', async (t) => {
   const output = new Output(t)
   const { cert, key } = issue('mq')
   const folder = testFolder(t)

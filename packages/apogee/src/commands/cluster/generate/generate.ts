@@ -40,7 +40,7 @@ export async function generateCluster(io: CliIo, flags: GenerateFlags): Promise<
   const layout = layOut(options, placement)
   const inputs = await readInputs(out, layout, previous?.options.secure === true)
   const secrets = [...inputs.secrets].map(([name, text]) => [`secrets/${name}`, text] as const)
-  // The secrets are written first, so that an interrupted run is repeated with the same ones.
+  // The secrets are written first, so that a rerun after an interruption uses the same secrets.
   const files = new Map([...secrets, ...clusterFiles(layout, inputs)])
   const present = new Map<string, string>()
   for (const file of files.keys()) {

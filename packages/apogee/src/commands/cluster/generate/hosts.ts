@@ -39,7 +39,7 @@ export function isLoopback(host: string): boolean {
   return isLoopbackHost(host) || LOOPBACK_NAME.test(host)
 }
 
-/** Returns the name of a machine's directory. It has no colon, which scp would take for the end of a host name. */
+/** Returns the name of a machine's directory. It has no colon, which scp would read as the end of a host name. */
 export function directoryOf(host: string): string {
   return host.replaceAll(':', '_')
 }

@@ -7,7 +7,7 @@ const DIRECTORY = '/etc/keepalived'
 const CHECK = 'apogee-check.sh'
 const TEMPLATE = 'apogee-keepalived@.service'
 const ROUTER_ID_MAX = 255
-/** A higher priority shortens the wait for a silent holder. 255 is reserved. */
+/** A higher VRRP priority shortens the takeover from an unresponsive holder of the address. 255 is reserved. */
 const FIRST_PRIORITY = 250
 const PRIORITY_STEP = 25
 

@@ -26,7 +26,7 @@ const CLIENT_OFFSET = 4
 export interface Broker {
   readonly broker: PlannedBroker
   readonly host: string
-  /** Null for a witness and a standby, which cannot hold it. */
+  /** Null for a witness and a standby, which cannot hold the virtual address. */
   readonly virtualAddress: string | null
 }
 
@@ -81,7 +81,7 @@ function brokersOf(shape: Parameters<typeof planMaster>[0], site: Site, index: n
     brokerNameOf(index),
     USUAL_BROKER_PORT + portBlock * BROKER_STEP,
   )
-  // On separate machines, all replicas can have the ports of the first. A virtual address requires that.
+  // On separate machines, all replicas can use the same ports, which a virtual address requires.
   const { httpPort, port } = planned[0]!
   return planned.map((broker, at) => ({
     broker: { ...broker, port, httpPort },
@@ -139,7 +139,7 @@ export function portsOf(layout: Layout, machine: Machine): [PortUse, number][] {
     if (hasStandby || (!isRaft && layout.shape.slaves > 0)) {
       ports.push(['replication', replicationPortOf(broker, hasStandby)])
     }
-    // A standby that has become a Raft group serves its own standby there.
+    // After a promotion to a Raft group, a standby serves its own standby on this port.
     if (machine.isStandby && layout.shape.mode === 'raft')
       ports.push(['replication', broker.port + 1])
   }

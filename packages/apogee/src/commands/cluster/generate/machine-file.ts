@@ -3,7 +3,7 @@ export interface MachineFile {
   /** The absolute path on the machine. */
   readonly path: string
   readonly text: string
-  /** The running units that must be reloaded when it changes. */
+  /** The running units that must be reloaded when the file changes. */
   readonly readers: readonly string[]
 }
 

@@ -6,7 +6,7 @@ import { type ClusterShape, clusterShape, modeNamed } from '../cluster-plan.ts'
 import type { Setting } from '../conf-lines.ts'
 import { canonicalHost, invalid, isLoopback } from './hosts.ts'
 
-/** The options as they are given and remembered. */
+/** The options as given on the command line and saved for the next run. */
 export interface GivenOptions {
   readonly mode?: string
   readonly hosts?: readonly string[]
@@ -66,7 +66,7 @@ export function resolveOptions(given: GivenOptions, previous: Options | null): O
   return options
 }
 
-/** Returns the roles in each replica set. Its `masters` and `nameservers` do not apply. */
+/** Returns the roles in each replica set. The result's `masters` and `nameservers` fields do not apply. */
 export function shapeOf(options: Options): ClusterShape {
   return clusterShape(options.mode, options)
 }
@@ -148,7 +148,7 @@ function checkSetting({ key, value }: Setting): void {
   if (problem !== null) throw invalid(`--set ${key}: ${problem.message}`)
 }
 
-/** New files cannot move or remove the messages that running servers have. */
+/** Regenerating files cannot move or remove the messages that running servers store. */
 function checkOnlyAdds(previous: Options, options: Options): void {
   const hint =
     'to change a running cluster, see "Changing a cluster" in the manual; for a new one, use another --out'

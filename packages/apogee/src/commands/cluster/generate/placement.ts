@@ -98,7 +98,7 @@ function placeSet(demand: Demand, sets: readonly ReplicaSet[]): ReplicaSet {
   )[0]!
   const at = candidates.indexOf(master)
   const replicas = [...candidates.slice(at + 1), ...candidates.slice(0, at)]
-    // A host that is owed a master gets its next broker that way.
+    // On a tie, prefer hosts with more masters, so that the others remain free for a new master.
     .sort((a, b) => brokers(a) - brokers(b) || masters(b) - masters(a))
     .slice(0, copies - 1)
   const hosts = [master, ...replicas, ...(witnessHost === undefined ? [] : [witnessHost])]

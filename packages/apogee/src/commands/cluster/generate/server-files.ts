@@ -91,7 +91,7 @@ function broker(layout: Layout, machine: Machine, own: Broker): Server {
   const members = sets.find(([first]) => first!.broker.brokerName === brokerName)!
   const standby = standbys.filter((one) => one.broker.brokerName === brokerName)
   const isRaft = brokerRole === 'DLEDGER'
-  // A Raft member admits the hosts of dLegerPeers anyway.
+  // A Raft member always accepts connections from the hosts in dLegerPeers.
   const peers = (isRaft ? standby : [...members, ...standby]).filter(
     (one) => one !== own && !one.broker.isWitness && !own.broker.isWitness,
   )
@@ -104,14 +104,14 @@ function broker(layout: Layout, machine: Machine, own: Broker): Server {
     `namesrvAddr = ${nameserversOf(layout, machine.isStandby)}`,
     ...(machine.isStandby ? [`standbyOf = ${nameserversOf(layout, false)}`] : []),
     ...(peers.length > 0 ? [`haAllowedPeers = ${peers.map(({ host }) => host).join(',')}`] : []),
-    // A lone group needs no preference, which costs a second leader change after each restart.
+    // A single group needs no preferred leader, which would cause a second election after each restart.
     ...(isRaft && sets.length > 1 ? ['preferredLeaderId = n0'] : []),
     ...(own.virtualAddress === null
       ? []
       : [`dLegerClientAddress = ${hostAndPort(own.virtualAddress, clientPortOf(own.broker))}`]),
     ...accessLines(layout),
   ]
-  // A message that has one copy is synced before it is acknowledged.
+  // A message that has only one copy is synced before it is acknowledged.
   const flush = shape.slaves === 0 ? [{ key: 'flushDiskType', value: 'SYNC_FLUSH' }] : []
   return {
     unit: `apogee-broker@${brokerName}`,

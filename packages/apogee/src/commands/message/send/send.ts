@@ -283,7 +283,7 @@ class SendRun {
   }
 }
 
-/** Loads the administration only after a failure, because that takes time. */
+/** Loads the admin module only after a failure, because loading it is slow. */
 async function primaryHintOf(io: CliIo, flags: SendFlags): Promise<string | null> {
   const { openAdmin } = await import('../../../cli/context/open-admin.ts')
   const { primarySiteHint } = await import('@apogee/admin')
