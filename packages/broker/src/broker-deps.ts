@@ -37,7 +37,7 @@ export interface BrokerDeps {
 
 /** The dependencies of the broker, with the callbacks that the services need while they are made. */
 export interface StartDeps extends BrokerDeps {
-  /** Restarts the broker in place, and shortens its log in between if there is a reason. */
+  /** Restarts the broker in place. If a reason is given, the log is shortened while the broker is stopped. */
   restart: (shortening?: Shortening) => void
   /** See TailRecoveryDeps. */
   answer: TailRecoveryDeps['answer']

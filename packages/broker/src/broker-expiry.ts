@@ -55,7 +55,7 @@ function* expireDeletions(deps: ExpiryDeps, logStart: number): Steps {
   // A slave removes the queues some time after it records the deletion.
   const hasLeftovers = (topic: string): boolean =>
     isSlave && topics.select(topic) === undefined && store.topicNames().has(topic)
-  // Lost files move the start of the log too, while consumers may still have positions in a deleted topic.
+  // Lost files also advance the start of the log, but consumers may then still have positions in a deleted topic.
   yield* deleted.expire(Math.min(logStart, store.expiredBelow), hasLeftovers)
   if (isSlave && deletedGroups.atMaster === null) return
   yield* deletedGroups.expire((group) => fences.deletedAt(group) >= logStart)

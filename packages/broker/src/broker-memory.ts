@@ -143,7 +143,7 @@ export function memoryServices(
   }
 }
 
-/** The breaks forget the readers of what is deleted, also when a start repeats a deletion before any request is served. */
+/** LogBreaks drops the readers of deleted topics and groups, including deletions that are replayed at startup. */
 function logBreaksFor(offsets: ConsumerOffsetManager, consumers: ConsumerManager): LogBreaks {
   const logBreaks = new LogBreaks()
   offsets.deletionListeners.push((topic, group) => {

@@ -24,7 +24,7 @@ export async function rewindProgress(
   log: Logger,
 ): Promise<void> {
   const { consumerOffset = NO_OFFSETS, delayOffset = NO_OFFSETS, timerProgress = '{}' } = saved
-  /** Returns the first offset from `start` on whose record is in the range, or Infinity. */
+  /** Returns the first queue offset at or after `start` whose record is in the range, or Infinity. */
   const firstSkipped = (topic: string, queueId: number, start: number): number => {
     const from = Math.max(start, store.minOffset(topic, queueId))
     const first = from + entriesBelow(store, { topic, queueId, from }, range.from)
@@ -40,7 +40,7 @@ export async function rewindProgress(
     // The offset of a revive queue is that of its last finished record.
     const lag = isReviveTopic(topic) ? 1 : 0
     for (const [queueId, now] of Array.from(queues.entries())) {
-      // A group that had no offset yet may have chosen to start at the end, unless such a group has pulled from earlier.
+      // A group without an offset may have chosen to start at the end, unless one is known to have pulled earlier.
       const start = isSystem ? -lag : (pulledFrom.get(`${queueId} ${topic}`) ?? now)
       const then = committed.get(`${topic}@${group}`)?.get(queueId) ?? start
       const first = then < now ? firstSkipped(topic, queueId, then + lag) - lag : now

@@ -1,4 +1,4 @@
-// The driver of `planStart`: reads its facts, and runs its steps.
+// Reads the input of `planStart`, and runs the steps that it returns.
 
 import { ApogeeError, assert } from '@apogee/base'
 import { isInRaftGroup } from '@apogee/ha'
@@ -49,7 +49,7 @@ export async function runStart(
   const steps = new StartSteps(base, { ...deps, crashed: report.crashed, facts, plan })
   for (const step of plan.steps) {
     const running = steps[step]()
-    // Nothing may come between the steps that only change memory.
+    // Await only asynchronous steps, so that nothing else runs between the synchronous ones.
     if (running instanceof Promise) await running
   }
   assert(store.options.replica === facts.isSlave, 'the start has left the store in another role')
@@ -157,7 +157,7 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
 
   boundOffsets(): void {
     assert(this.tailDeps !== null, 'offsets are bounded before the tail recovery')
-    // Such an offset proves that the log was longer, even if its slaves were restored too.
+    // An offset beyond its queue proves that the log was longer, even if the slaves were restored too.
     if (boundOffsets(this.base.offsets, this.base.store)) this.markLoss()
   }
 
@@ -193,7 +193,7 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
     )
   }
 
-  /** Apache's checkpoint is replaced, so what it says must be in a file of this broker. */
+  /** Apache's timer checkpoint will be replaced, so its progress must first be saved in this broker's own file. */
   async saveTimers(): Promise<void> {
     const { files, timers } = this.base
     if ((await files.timers.saveSoon()) === null) timers.forgetApacheFiles()

@@ -109,7 +109,7 @@ export function openStore(
     ...missingLog.hooks(isMaster, () => isReplicated(role())),
     ...raftHooks,
   })
-  // A Raft group repairs the other tables from a snapshot, which has no deletions.
+  // A Raft group repairs the other tables from a snapshot, but snapshots do not include the deleted topics.
   if (isRaft) store.configChecksums.lasting.add('deletedTopics.json')
   const committed: { ready: Ready } = { ready: (done) => done(true) }
   const ready: Ready = (done) => committed.ready(done)

@@ -7,7 +7,7 @@ import { RemotingClient } from '@apogee/remoting'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { messagesOf, pullRequest } from '../testing/requests.ts'
 
-/** The total size lacks its own four bytes, and the last property has no separator after it. */
+/** The total size excludes its own four bytes, and the last property has no separator after it. */
 function entry(body: string, properties: string): Buffer {
   const bytes = Buffer.alloc(22 + body.length + properties.length)
   bytes.writeInt32BE(bytes.length - 4)

@@ -176,7 +176,7 @@ export class BrokerConfig {
     this.changes++
   }
 
-  /** Takes the valid values of INHERITED_KEYS from the primary's settings. They remain unset. */
+  /** Applies the primary's valid values for INHERITED_KEYS. These settings still count as not set by the operator. */
   inherit(settings: Readonly<Record<string, string>>): void {
     const keys: string[] = []
     for (const key of INHERITED_KEYS) {

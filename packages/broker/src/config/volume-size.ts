@@ -13,7 +13,7 @@ const MIB = 2 ** 20
 const ACTIVE_SHARE = 1 / 4
 /** The defaults are divided by at most this, which gives commit log files of 8 MiB. */
 const DIVISOR_MAX = 128
-/** On Windows a file takes its whole size at once. This gives commit log files of 64 MiB. */
+/** On Windows a file is allocated in full when it is created. This gives commit log files of 64 MiB. */
 const WINDOWS_DIVISOR = 16
 const QUEUE_UNIT_BYTES = 20
 

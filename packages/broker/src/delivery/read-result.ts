@@ -32,7 +32,7 @@ export class ReadResult {
     return this.describe(result)
   }
 
-  /** Takes over everything but the records. */
+  /** Copies all fields of `result` except the records. */
   describe(result: GetResult | ReadResult): this {
     this.status = result.status
     this.nextBeginOffset = result.nextBeginOffset

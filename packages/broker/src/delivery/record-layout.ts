@@ -48,8 +48,8 @@ export interface FlaggedBody {
 }
 
 /**
- * Whether every client can read the record at `at` as it is: uncompressed, with a body, and in the usual layout. That is
- * true of most records, and much faster to tell than `needsRewrite`.
+ * Whether every client can read the record at `at` unchanged: uncompressed, with a body, and in the usual layout. That is
+ * true of most records, and this check is much faster than `needsRewrite`.
  */
 export function isPlain(bytes: Buffer, at: number): boolean {
   const bodySizeAt = at + PLAIN_BODY_SIZE_AT

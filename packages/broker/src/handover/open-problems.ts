@@ -28,7 +28,7 @@ type Deps = Pick<Env, 'clock' | 'disk'>
  */
 export function openProblems(config: BrokerConfig, { clock, disk }: Deps): ConfigProblem[] {
   const sizes = fileSizeProblems(config, { clock, disk })
-  // With a wrong or unknown size, the plan would only repeat that.
+  // With a wrong or unknown file size, the plan would only report the same problem again.
   if (
     sizes.some(({ code, key }) => code === 'STORE_NOT_CHECKED' || key === 'mappedFileSizeCommitLog')
   )

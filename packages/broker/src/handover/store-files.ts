@@ -125,7 +125,7 @@ export const STORE_FILES: ReadonlyMap<string, readonly Inspect[]> = new Map(
   Object.entries({ ...APACHE_FILES, ...APOGEE_FILES }),
 )
 
-/** Whether an entry of the root or of config/ belongs to Apogee or Apache, or is a copy that they keep of such a file. */
+/** Whether an entry of the root or of config/ is a file of Apogee or Apache, or their backup copy of one. */
 export function isStoreFile(path: string): boolean {
   const original = path.replace(/(\.(bak|tmp|(damaged|rejected)(\.\d)?))+$/, '')
   return STORE_FILES.has(path) || STORE_FILES.has(original)

@@ -51,7 +51,7 @@ export class RegistrationBuilder {
   private readonly claim: { readonly current: StoreClaim }
   /** While true, topics are registered as not writable: the broker is about to stop, or does not take messages yet. */
   isRetired = false
-  /** Like `isRetired`, for a master that keeps its role but cannot store messages at the moment. */
+  /** Like `isRetired`, for a master that keeps its role but temporarily cannot store messages. */
   isPaused = false
 
   constructor(

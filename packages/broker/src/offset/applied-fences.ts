@@ -1,4 +1,4 @@
-// An offset table counts the fences whose changes it has: see FenceLog. Of two tables, the one with more is the later one.
+// An offset table counts the fences applied to it: see FenceLog. Of two tables, the one with the higher count is newer.
 import { SystemTopic } from '@apogee/protocol'
 import type { ConsumerOffsetManager } from './consumer-offset-manager.ts'
 

@@ -67,7 +67,7 @@ export class ConsumerOffsetManager {
   onRemove: ((group: string, topic: string, removed: QueueOffsets) => void) | null = null
   /** Called before the offsets of a group on a topic change. Set while unread messages are counted. */
   beforeCommit: ((offsets: QueueOffsets) => void) | null = null
-  /** Whether the loaded table is an operator's, which earlier resets and deletions must not change. */
+  /** Whether an operator wrote the loaded table. Earlier resets and deletions must not change such a table. */
   isHandWritten = false
   /** Whether a commit below the known offset has no effect. Set on the followers of a Raft group. */
   isForwardOnly = false

@@ -98,7 +98,7 @@ export function isMisdirected(fields: ExtFields): boolean {
   return fields.has(MISDIRECTED_FIELD)
 }
 
-/** Whether a request has failed because the peer has the right names, but another commit log. */
+/** Whether a request has failed because the peer has the expected names, but a different commit log. */
 export function isOfOtherReplicaSet(error: Error): boolean {
   return 'code' in error && error.code === IDENTITY_WRONG && error.message.includes('replicaSetId')
 }

@@ -6,9 +6,9 @@ import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts
 const VERSION_COUNTER = /"dataVersion"\s*:\s*\{[^}]*"counter"\s*:\s*(\d+)/
 
 /**
- * A table without the count of applied fences either predates all fences, or an operator has left the count out. Returns
- * whether it is the operator's: it has no data version, or it is an edit that is not older than its .bak file. Must be
- * called between the load and the first save.
+ * Returns whether an operator wrote the offset table: it has no data version, or it is an edit that is not older than its
+ * .bak file. Only a table without the count of applied fences qualifies, although such a table may also predate all fences.
+ * Must be called between the load and the first save.
  */
 export function isHandWritten(
   offsets: ConsumerOffsetManager,

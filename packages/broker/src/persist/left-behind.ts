@@ -39,7 +39,7 @@ export function dropLaterDeletions(
   if (checksums.replaced.has('deletedTopics.json')) return false
   const { size } = deleted
   for (const [topic, end] of [...deleted.entries()].sort((a, b) => b[1] - a[1])) {
-    // A deletion by Apache's broker has no record, so the log may end right there.
+    // Apache's broker writes no record for a deletion, so the log may end exactly at its offset.
     const offset = checksums.mayBeApaches(topics) ? Math.max(0, end - PROBE_BYTES) : end
     if (!isUnwritten(place, offset)) break
     deleted.remove(topic)

@@ -69,7 +69,7 @@ export class LogBreaks implements PersistedTable {
     this.onChange()
   }
 
-  /** Makes this start of a master count as a loss from `position` on, for the consumers that keep their own offsets. */
+  /** Treats this start of a master as a data loss from `position` on, for consumers that keep their own offsets. */
   rewindTo(position: number): void {
     const { current } = this
     if (current === null || position >= current.position) return
@@ -81,7 +81,7 @@ export class LogBreaks implements PersistedTable {
     this.onChange()
   }
 
-  /** Makes this start of a master count as a loss, because a replica or a consumer has had other messages. */
+  /** Treats this start of a master as a data loss, because a replica or a consumer has seen different messages. */
   confirmLoss(): void {
     const { current } = this
     if (current === null || current.kind === 'loss') return
@@ -92,7 +92,7 @@ export class LogBreaks implements PersistedTable {
     this.onChange()
   }
 
-  /** The losses, as a master tells them to its replicas. */
+  /** The losses, in the form in which a master sends them to its replicas. */
   get losses(): HaLoss[] {
     const losses = this.all.filter(({ kind }) => kind === 'loss')
     return losses.map(({ atMs, isFork, position }) => [position, Math.round(atMs), isFork ? 1 : 0])

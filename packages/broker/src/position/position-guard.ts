@@ -66,27 +66,27 @@ export interface Position {
     | { sysFlag: number; subVersion: number }
 }
 
-/** The facts that this broker has about a position. */
+/** The facts that this broker has about a consumer's position. */
 interface Evidence {
   /** The reader of the whole group. */
   readonly shared: QueueReader
   /** The name of the reader of the client's host, if the group is tracked by host. */
   readonly hostReader: string | null
   readonly committed: number
-  /** Offsets up to this one have a source in this log. */
+  /** Offsets up to this one are known to come from this log. */
   readonly known: number
-  /** The first unfinished message. A consumer that is rewound drops those, so it must get them again. */
+  /** The first unfinished message. A rewound consumer drops its unfinished messages, so they must be redelivered. */
   readonly unfinished: number
 }
 
 type PositionState =
-  /** The position has a source in this log. */
+  /** The position is known to come from this log. */
   | 'in_log'
   /** This broker has served the group up to the position, as a follower may do before it learns of the break. */
   | 'served_here'
-  /** The position has no source, and there is no replica that could have served it. */
+  /** The position does not come from this log, and no replica could have served it. */
   | 'lost'
-  /** This follower knows no source, but its leader may. */
+  /** This follower does not know where the position comes from, but its leader may. */
   | 'leader_decides'
   /** The position is valid only if a replica has served the group up to it. */
   | 'replicas_decide'
@@ -190,8 +190,8 @@ export class PositionGuard {
   }
 
   /**
-   * A consumer that commits nothing also looks like this at a broker that has not served it, such as a new leader. It is
-   * rewound there too, unless a replica has served it: redelivery does less harm than a skip.
+   * A consumer that never commits also matches at a broker that has not served it, such as a new leader. It is rewound
+   * there too, unless a replica has served it: redelivery does less harm than skipping messages.
    */
   private isOfDeletedTopic(position: Position): boolean {
     const { finished, group, offset, queueId, request, topic } = position

@@ -109,7 +109,7 @@ for (const table of ['topics', 'subscriptionGroup', 'consumerOffset']) {
 }
 
 for (const missed of ['a new group', 'the deletion', 'many commits'] as const) {
-  test(`a slave that has missed ${missed} takes no valid offset from a master with a damaged table`, async () => {
+  test(`a master with a damaged table loses no valid offset to a slave that has missed ${missed}`, async () => {
     const step = missed === 'many commits' ? { consumerOffsetUpdateVersionStep: 1 } : {}
     const pair = await new ReplicaPair(76, step).start()
     const { cluster, master, slave } = pair

@@ -22,7 +22,7 @@ const CURRENT_MS = 15_000
 /** Time for the answer to an operator's request to leave, before the broker closes its connections. */
 const ANSWER_MS = 100
 
-/** A master whose log ends before a slave's starts. No comparison can show that the slave has had it. */
+/** The master's log ends before the slave's starts, so no comparison can prove that the slave had copied it. */
 export const OUTDATED_MASTER: Shortening = { cause: 'behind', expiredBelow: 0, isCopy: false }
 
 export interface LogConflictsDeps extends LogOwners {
@@ -102,7 +102,7 @@ export class LogConflicts {
     const { identity, logBreaks, replicaState, store } = this.deps
     if (master?.replicaSetId) identity.join(master.replicaSetId)
     const { appended, minOffset } = store.replication
-    // A former master whose log ends at the loss knows that nothing was lost there.
+    // A former master skips a loss at the end of its own log, because it knows that nothing was lost there.
     const from = appended === minOffset ? 0 : appended + (replicaState.origin === 'copied' ? 0 : 1)
     logBreaks.adopt(master?.losses ?? [], from)
     replicaState.compared('copied')
@@ -119,7 +119,7 @@ export class LogConflicts {
   }
 
   readonly ofSlave: SlaveConflicts = {
-    // A copy whose messages may be unexpired is left to the operator, because the master may have lost them.
+    // A copy whose messages may not have expired is left to the operator, because the master may have lost them.
     mayReseed: (master) =>
       this.belongsTo(master) && (!this.isCopyOf(master) || this.hasExpired(master)),
     reseed: (master) =>
@@ -128,7 +128,7 @@ export class LogConflicts {
         expiredBelow: master.expiredBelow ?? 0,
         isCopy: this.isCopyOf(master),
       }),
-    // The records of the deletions in the part that it skips have expired with that part.
+    // The part of the log that the slave skips may have had deletion records, which have expired with it.
     skipsLog: (master) => {
       if (this.belongsTo(master)) discardTables(this.deps)
     },
@@ -175,7 +175,7 @@ export class LogConflicts {
     return null
   }
 
-  /** Whether retention is known to have passed all messages of this replica. */
+  /** Whether all messages of this replica are known to have expired. */
   hasExpired({ expiredBelow = 0 }: HaStoreNote): boolean {
     return hasExpired(logFactsOf(this.deps, this.deps.clock.wallMs()), expiredBelow)
   }

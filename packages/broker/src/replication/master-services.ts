@@ -64,7 +64,7 @@ export class MasterServices {
     this.isMaster = true
     if (this.isSuspended) return
     this.pauseUntil(0)
-    // A service that has started halfway cannot start again.
+    // A partially started service cannot be started again.
     this.hung.waitFor(() => {
       for (const service of this.services) service.start()
     })

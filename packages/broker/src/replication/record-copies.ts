@@ -32,7 +32,7 @@ const SLAVES_MAX = 8
 
 type Answer = Pick<Response, 'body' | 'code' | 'fields' | 'remark'>
 
-/** Stands for the response of a broker of this name that has another log. */
+/** Substitutes for the response of a broker that has the same name but a different log. */
 const NO_COPY: Answer = {
   code: ResponseCode.SYSTEM_ERROR,
   remark: 'the broker belongs to another replica set',
@@ -82,12 +82,12 @@ export class RecordCopies {
 
   /** See FetchCopy. */
   readonly fetch: FetchCopy = async (offset, size, isUsable) => {
-    // From `ownFrom` on, the new primary has other records than this former one, which would not match the queues here.
+    // From `ownFrom` on, the new primary's records differ from this former primary's, and would not match the queues.
     const sharedEnd = sharedEndOf(this.deps.siteFile.state, Number.POSITIVE_INFINITY)
     if (offset >= sharedEnd) {
-      // Missing files may return with the only copy, which is of no use once this broker has followed the new primary.
+      // Missing files with the only copy may still be restored, but only until this broker follows the new primary.
       const isFinal = this.isGivenUp(offset)
-      // Without an offset in the answer, the store could take the missing records for the padding of their file.
+      // Without an offset in the result, the store could mistake the missing records for end-of-file padding.
       return { from: offset + size, isFinal }
     }
     let from = Number.POSITIVE_INFINITY
@@ -103,7 +103,7 @@ export class RecordCopies {
     const request = { offset, isForCopy: true, copyEnd: Math.min(offset + size, sharedEnd) }
     const timeoutMs = size > LARGE_BYTES ? LARGE_TIMEOUT_MS : TIMEOUT_MS
     const { copy, silent } = await this.askAll(request, timeoutMs, isWanted)
-    // Readers wait for a replica that may have a copy until it responds, or until an operator gives the range up.
+    // Readers wait for a replica that may have a copy until it responds, or an operator acknowledges the loss.
     return copy ?? { from, isFinal: silent === 0 || this.isGivenUp(offset) }
   }
 
@@ -192,7 +192,7 @@ export class RecordCopies {
     return role === 'primary' ? otherSites : []
   }
 
-  /** `former`: the primaries there, while one of the two sites has not heard of a switch. */
+  /** `former`: the primaries at the other site, while one of the two sites has not yet learned of a switch. */
   private async otherSite(): Promise<Record<'former' | 'standbys', string[]>> {
     const members = (await this.membersAt(this.otherSites.flatMap(nameServers))) ?? []
     const addresses = (isStandby: boolean): string[] =>
@@ -203,7 +203,7 @@ export class RecordCopies {
     return { standbys: addresses(true), former: addresses(false) }
   }
 
-  /** Returns how many brokers the other site's NameServer remembers beyond the registered ones. */
+  /** Returns the number of brokers that the other site's NameServer remembers but that are not registered. */
   private async absentAtOtherSite(registered: number): Promise<number> {
     const request = {
       code: RequestCode.GET_BROKER_CLUSTER_INFO,

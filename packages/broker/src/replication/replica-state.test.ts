@@ -38,7 +38,7 @@ function master(wasSlave: boolean, slaves: number[], missing: number[] = []): Re
 
 const holders = (state: ReplicaState): number[][] => [99, 100, 200].map((at) => state.holdersOf(at))
 
-test('a slave that was missing at the start may have the log up to that point, until it returns', () => {
+test('a slave that was absent at startup counts as a possible copy of the log up to that point, until it reconnects', () => {
   const state = master(false, [1, 2], [2])
   deepEqual(holders(state), [[1, 2], [1], [1]])
   state.follows(2)
@@ -49,21 +49,21 @@ test('a slave that was missing at the start may have the log up to that point, u
   ])
 })
 
-test('a slave that disconnects may have the log up to that point', () => {
+test('a slave that disconnects counts as a possible copy of the log up to that point', () => {
   const state = master(false, [1])
   state.observe([1], { start: 0, end: 100 })
   for (const end of [200, 300]) state.observe([], { start: 0, end })
   deepEqual(holders(state), [[1], [1], []])
 })
 
-test('a replaced master may have the log up to the promotion, until it returns as a slave', () => {
+test('a replaced master counts as a possible copy of the log up to the promotion, until it rejoins as a slave', () => {
   const state = master(true, [])
   deepEqual(holders(state), [[UNNAMED], [], []])
   state.follows(1)
   deepEqual(holders(state), [[1], [1], [1]])
 })
 
-test('an Apache slave may have the log up to where it disconnected', () => {
+test('an Apache slave counts as a possible copy of the log up to where it disconnected', () => {
   const state = master(false, [])
   state.observe([UNNAMED], { start: 0, end: 100 })
   deepEqual(holders(state), [[UNNAMED], [UNNAMED], [UNNAMED]])
@@ -71,7 +71,7 @@ test('an Apache slave may have the log up to where it disconnected', () => {
   deepEqual(holders(state), [[UNNAMED], [UNNAMED], []])
 })
 
-test('a former replica is forgotten once retention has passed its copy', () => {
+test('a former replica is forgotten once its part of the log has expired', () => {
   const state = master(false, [1], [1])
   state.observe([], { start: 99, end: 300 })
   deepEqual([...state.absent], [[1, 100]])

@@ -17,7 +17,7 @@ export function dropRevivedOffsets(
   ofReplica: ReadonlyMap<string, ReadonlyMap<number, number>>,
 ): void {
   if (!repairs.has('consumerOffset')) return
-  // A table that has every deletion of the replica's revives none of them. The replica may just have been down.
+  // A table with all of the replica's deletions cannot revive deleted offsets. The replica may just have been down.
   if (appliedFences(offsets) >= Math.max(0, appliedFencesIn(ofReplica))) return
   const revived = [...offsets.all()].flatMap(({ group, offsets: own, topic }) => {
     if (deleted.endOf(topic) === undefined && deletedGroups.offsetsDeletedMs(group) === 0) return []

@@ -65,7 +65,7 @@ export async function recoverTablesFromSlave(
   } else if (standing === 'equal') return false
   owners.repairs.keepEdits()
   const deletions = records?.topics ?? topics.deletions
-  // A promoted slave has the later tables, but has not seen the deletions in the tail that it has just recovered.
+  // A promoted slave has the newer tables, but has not seen the deletions in the tail that it has just recovered.
   if (slaveWins || lacks('topics') || standing === 'older')
     applyDeletions(owners, { ...topics, deletions })
   mergeTopics(owners, topics, slaveWins || lacks('topics'), isReplaced)
@@ -174,7 +174,7 @@ async function mergeOffsets(
   if (lead > 0) return
   const isLater = lead === 0 && dataVersion !== null && isNewer(offsets.dataVersion, dataVersion)
   if (!isLater) dropRevivedOffsets(owners, offsetTable)
-  // An earlier version of the table may predate a commit of a lower offset.
+  // An older version of the table may miss a later commit that lowered an offset.
   const isDamaged = repairs.has('consumerOffset') && !isLater
   const higher = entries.flatMap(({ group, offsets: theirs, topic }) => {
     if (isStale(topic)) return []

@@ -1,8 +1,8 @@
-// The C++ client, and so Python, compresses the whole body of a batch of 4 KiB or more.
+// The C++ client, which the Python client wraps, compresses the whole body of a batch of 4 KiB or more.
 import { type Decoded, isMalformed } from '@apogee/base'
 import { checkBatch, type Frame, MessageSysFlag, plainBody } from '@apogee/protocol'
 
-/** If the body is a valid batch as it is, the flag refers to the body of each message. */
+/** If the body is already a valid batch, the compression flag applies to the body of each message. */
 export function isCompressedWhole(frame: Frame, sysFlag: number): boolean {
   if ((sysFlag & MessageSysFlag.COMPRESSED) === 0) return false
   const count = checkBatch(frame.buffer, frame.bodyStart, frame.end)

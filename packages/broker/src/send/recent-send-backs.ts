@@ -32,7 +32,7 @@ interface RecentSendBacksDeps {
 interface SendBackOf {
   readonly group: string
   readonly message: MessageExt
-  /** As requested: 0 leaves the delay to the broker. */
+  /** The requested delay level. With 0, the broker chooses the delay. */
   readonly delayLevel: number
   readonly to: CopyPlace & { readonly isDead: boolean }
 }

@@ -13,7 +13,7 @@ export interface SendObstacleDeps {
 
 export interface SendObstacle {
   readonly kind: 'disk' | 'setting'
-  /** Continues "it would reject sends, because". */
+  /** A clause that follows "it would reject sends, because". */
   readonly reason: string
 }
 

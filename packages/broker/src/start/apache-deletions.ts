@@ -22,8 +22,8 @@ interface Owners {
 
 /**
  * Records the topics that Apache's broker has deleted since a rollback, so that neither recovery nor a replica restores
- * their messages. If lost files could explain the missing queues, the messages stay. Call this before `recoverTopics`.
- * The store must have kept the evidence of Apache's run, which this removes once the deletions are saved.
+ * their messages. If lost files could explain the missing queues, the messages are kept. Call this before `recoverTopics`.
+ * The store must still have the evidence that Apache's broker ran. It is removed once the deletions are saved.
  */
 export async function recordApacheDeletions(
   left: ApacheQueues,
@@ -38,10 +38,10 @@ export async function recordApacheDeletions(
   markLock(env.disk, store.options.root)
 }
 
-/** Returns their number. */
+/** Returns the number of deletions added. */
 function addDeletions(left: ApacheQueues, owners: Owners, log: Logger): number {
   const { config, deleted, identity, offsets, repairs, store, topics } = owners
-  // Without the identity, Apache's broker has started with an empty config/.
+  // A missing identity means that Apache's broker was started with an empty config/.
   const isSaved =
     ['advanced', 'rewritten'].includes(repairs.stateOf('topics')) && identity.storeId !== ''
   // Apache's slave keeps the queues of deleted topics. It learns of the deletions from its master's records.

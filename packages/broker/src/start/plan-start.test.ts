@@ -99,7 +99,7 @@ for (const [title, facts, expected] of CASES) {
   })
 }
 
-test('only a master that takes the side of a chosen slave starts from the divergence', () => {
+test('only a master that adopts the log of a chosen slave starts from the divergence', () => {
   const starts = [
     {},
     { tailRecovery: PENDING },
@@ -154,7 +154,7 @@ test('for all facts, no step removes evidence before it has been used', () => {
       for (const step of later.filter(has))
         if (steps.indexOf(first) > steps.indexOf(step))
           ok(false, `${step} precedes ${first}: ${about}`)
-    // A master's offsets are never dropped or lowered before it has asked its slaves.
+    // A master's offsets are never dropped or lowered before it has queried its slaves.
     ok(facts.isSlave || !(has('dropReplicaOffsets') || has('lowerOffsets')), about)
     equal(has('saveLoss'), has('markLoss') && has('recoverTail'), about)
     equal(has('recordRole'), !has('joinGroupOffsets'), about)

@@ -1,4 +1,4 @@
-// Decides, without I/O, how a starting broker makes its tables fit the recovered log.
+// Decides, without I/O, how a starting broker reconciles its tables with the recovered log.
 
 import type { RecoveryReport } from '@apogee/store'
 import type { PendingTailRecovery } from '../replication/replica-state.ts'
@@ -20,8 +20,8 @@ export interface StartFacts
 export interface StartPlan {
   readonly steps: readonly StartStep[]
   /**
-   * A master that has discarded its side of a divergence fills its log with other messages from here on, so the start
-   * counts from this offset. Otherwise null.
+   * The offset from which a master that has discarded its diverged records refills its log with different messages. The
+   * start is recorded at this offset. Null in all other cases.
    */
   readonly divergedAt: number | null
 }
@@ -61,8 +61,8 @@ export function planStart(facts: StartFacts): StartPlan {
 }
 
 /**
- * All steps in the order in which they run, each with its condition. A conclusion is saved before the step that removes
- * its evidence, so that a start after a crash has one of the two.
+ * All steps in execution order, each with its condition. A conclusion is saved before the step that removes its evidence,
+ * so that a start after a crash finds either the evidence or the conclusion.
  */
 function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
   const { isRaft, isSlave, wasSlave } = facts
@@ -70,12 +70,12 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
   const keepsConversion = isRaft && facts.logEnd > 0
   const mayHaveLoss =
     isMaster && (facts.endMissing || facts.isOlder || wasSlave || facts.tailRecovery !== null)
-  // A promoted standby founds a Raft group like a master.
+  // A promoted standby creates a Raft group as a master would.
   const isFounder = isSlave && facts.isFounder
   const isStandby = isSlave && facts.isStandby
   return {
     forgetConversion: !keepsConversion,
-    // Before openIdentity, saveTimers and saveState, which remove the evidence of Apache's broker.
+    // Before openIdentity, saveTimers and saveState, which remove the evidence that Apache's broker ran.
     detectConversion:
       isRaft && !(keepsConversion && facts.isConverted) && storeRoleOf(facts) !== 'empty',
     openIdentity: true,
@@ -98,7 +98,7 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     // After the steps above, which can extend the log and replace the tables.
     advanceQueues: isMaster || isFounder,
     recoverTopics: true,
-    // After advanceQueues, whose input are the offsets of the broker's services, and recoverTopics, which empties queues.
+    // After advanceQueues, which reads the offsets of the broker's services, and recoverTopics, which empties queues.
     boundOffsets: isMaster,
     recordStart: true,
     // Before rewindReturned, which lowers the timers' progress.
@@ -106,9 +106,9 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     rewindReturned: true,
     saveTimers: true,
     joinGroupOffsets: isRaft,
-    // This removes the evidence wasSlave. A Raft member does it later, once its Raft state has the previous role.
+    // This overwrites wasSlave. A Raft member does so later, once its Raft state records the previous role.
     recordRole: !isRaft,
-    // After recoverTail, which can join a slave's replica set, and after recordRole, which asks whether there was one.
+    // After recoverTail, which can join a slave's replica set, and recordRole, which checks whether a set existed.
     foundReplicaSet: isMaster,
     saveState: true,
   }

@@ -1,4 +1,4 @@
-// The roles that a starting broker has toward its store, its tables and its Raft group. Without I/O.
+// Derives, without I/O, the roles of a starting broker for its store, its tables and its Raft group.
 
 import type { StoreRole } from '@apogee/ha'
 import type { OpenRole } from '@apogee/store'

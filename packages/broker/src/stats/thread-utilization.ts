@@ -10,7 +10,7 @@ export class ThreadUtilization {
     this.clock = clock
   }
 
-  /** From 0 to 1. Null in the first minute, which includes the start, and on a clock that does not know its idle time. */
+  /** From 0 to 1. Null in the first minute, which includes startup, and if the clock does not measure idle time. */
   get lastMinute(): number | null {
     if (this.samples.length <= MINUTE_TICKS) return null
     const [first, last] = [this.samples[0]!, this.samples.at(-1)!]

@@ -6,7 +6,7 @@ import { textsOf } from '../testing/requests.ts'
 const HANG_MS = 20 * 60_000
 const PAGE = 4096
 
-test('a timer message in a hung place holds up no other, and is delivered once it is readable', async () => {
+test('a timer message whose read hangs blocks no other, and is delivered once it is readable', async () => {
   const world = new BrokerWorld(1, {})
   const { store } = (await world.start()).services!
   const user = world.client('10.0.0.2')

@@ -67,7 +67,7 @@ export class GroupChanges implements MasterService {
   /** Must run before POP loads its check points, and after the fences were read. */
   start(): void {
     const { config, deleted, deletedGroups, fenceLog, log, offsets } = this.deps
-    // A Raft member has followed its group's table since it loaded the file.
+    // A Raft member has applied its group's offset table since it loaded the file.
     const isHandWritten = offsets.isHandWritten && !config.values.enableDLegerCommitLog
     offsets.isHandWritten = false
     for (const { fence, position } of fenceLog.takeUnapplied()) {
@@ -82,7 +82,7 @@ export class GroupChanges implements MasterService {
       )
       this.apply(fence, position)
     }
-    // The next start finds the table unchanged, and needs its count of fences.
+    // Save the table with its count of fences, which the next start needs because it no longer sees an edit.
     if (isHandWritten) void this.deps.files.offsets.saveSoon()
     // A Raft group replicates the resets that wait for their consumers with its offsets: see RaftOffsets.
     if (config.values.enableDLegerCommitLog) return

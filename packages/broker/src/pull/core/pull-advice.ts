@@ -16,7 +16,7 @@ export class PullSituation {
   slavesAreRead = false
   /** On a master: whether some slave has the messages that were read. */
   slaveHasIt = false
-  /** Whether this broker's disk hangs at the next message. */
+  /** Whether reading the next message hangs on this broker's disk. */
   isHung = false
   /** This broker's brokerId; 0 on a master. */
   brokerId = 0
@@ -77,7 +77,7 @@ export function advise(into: PullAdvice, situation: PullSituation): void {
   else if (!situation.checksOffset) stayInPlace(into, situation)
 }
 
-/** Also without slaveReadEnable, as when the master is down. The store has already paused this pull. */
+/** Applies even without slaveReadEnable, as when the master is down. The store has already delayed this pull. */
 function sendToSlave(into: PullAdvice, { groupSlowBrokerId }: PullSituation): void {
   into.suggestWhichBrokerId = groupSlowBrokerId
   into.wait = 'no'

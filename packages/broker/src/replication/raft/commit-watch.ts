@@ -19,8 +19,8 @@ interface CommitWatchDeps {
 }
 
 /**
- * Takes a group out of the producers' routes while its leader cannot commit. Followers whose disks hang still respond, so
- * the leader stays, and each send would wait for its timeout.
+ * Removes a group from the producers' routes while its leader cannot commit. Followers whose disks hang still respond, so
+ * the leader does not step down, and each send would wait for its timeout.
  */
 export class CommitWatch implements MasterService {
   private readonly config: BrokerConfig

@@ -120,7 +120,7 @@ test('a group that is created during a leadership transfer is created by the nex
   await group.stop()
 })
 
-test('a change succeeds while the leader has yet to write an earlier one that its log refused', async () => {
+test('a change succeeds while the leader has not yet written an earlier change that its log rejected', async () => {
   const group = await new RaftBrokers(SEED + 5).start()
   const first = await group.leader()
   const { node } = first.services.ha.raft!

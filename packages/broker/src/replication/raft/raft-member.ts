@@ -31,7 +31,7 @@ import { ReadOnlyMember, type ReadOnlyMemberDeps } from './read-only-member.ts'
 const TRANSFER_MS = 1000
 const TRANSFER_POLL_MS = 5
 const COMMIT_POLL_MS = 1
-/** How long a save waits for the snapshot that ends a leader's doubt about its tables. One begins within a second. */
+/** How long a save waits for the snapshot that confirms a leader's suspect tables. A snapshot begins within a second. */
 const DOUBT_MS = 2000
 const DOUBT_POLL_MS = 10
 const COMMIT_BOUNDS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]

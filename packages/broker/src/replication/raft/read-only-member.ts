@@ -25,7 +25,7 @@ export class ReadOnlyMember {
     this.deps = deps
   }
 
-  /** Returns why this follower leaves the leadership to others; null if it does not. */
+  /** Returns why this follower declines leadership; null if it does not. */
   deferral(leaderAddress: string | null): string | null {
     const obstacle = this.deps.sendObstacle()
     if (obstacle?.kind !== 'setting') {
@@ -45,7 +45,7 @@ export class ReadOnlyMember {
     const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
     const info = await query(replicas, address, request, KVTable, TIMEOUT_MS)
     this.askAtMs = clock.monotonicMs() + ASK_MS
-    // A leader of an earlier version does not tell, and its group behaves as before.
+    // A leader of an earlier version does not report this, and its group behaves as before.
     if (info !== null)
       this.isLeaderReadOnly = info.table.get(SEND_OBSTACLE_KEY)?.startsWith('setting') ?? true
   }

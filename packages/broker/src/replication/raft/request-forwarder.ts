@@ -155,8 +155,8 @@ export class RequestForwarder {
   }
 
   /**
-   * Returns the handler that passes a request on, if this class does that; else `one`. Changes of topics and groups are
-   * passed on only during a leadership transfer, when this broker is still the master but cannot append them.
+   * Returns the forwarding handler if this class forwards the request; otherwise `one`. Changes to topics and groups are
+   * forwarded only during a leadership transfer, when this broker is still the master but cannot append them.
    */
   insteadOf(one: Handler): Handler {
     if (!one.forwarded && !this.deps.member.node.isTransferring) return one

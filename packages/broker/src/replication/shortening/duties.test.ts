@@ -131,7 +131,7 @@ class Scene {
 const STOP = 'stop with 600 bytes'
 const eventsOf = (it: Scene): string[] => it.events.map(({ event }) => event)
 
-test('the facts name the role, the latest deletion and the age of the log', () => {
+test('the facts include the role, the latest deletion and the age of the log', () => {
   for (const role of ['master', 'slave', 'standby', 'member'] as const) {
     const facts = logFactsOf(new Scene(role).deps, WALL_MS)
     deepEqual([facts.role, facts.lastDeletionAt, facts.ageMs], [role, -1, 0])
@@ -144,7 +144,7 @@ test('the facts name the role, the latest deletion and the age of the log', () =
 })
 
 for (const role of ['slave', 'standby'] as const) {
-  test(`a diverged ${role} records a fork, fits its tables and stops before it saves and cuts its log`, async () => {
+  test(`a diverged ${role} records a fork, adjusts its tables and stops before it saves and truncates its log`, async () => {
     const it = await new Scene(role).run(DIVERGED)
     deepEqual(it.calls, [...FORK, 'clear deleted groups', ...PROGRESS, STOP])
     deepEqual([it.logBytes, it.saved], [300, ['300-9000-kept.log 200']])
@@ -208,7 +208,7 @@ test('a member saves a log that has not expired, and leaves its tables to the gr
   deepEqual([it.calls, it.logBytes, it.saved], [[STOP], 0, ['0-9000-kept.log 500']])
 })
 
-test('control records are removed without an error, unless the whole log goes with them', async () => {
+test('removing control records logs no error, unless the whole log is discarded with them', async () => {
   const control = { cause: 'control', at: 300 } as const
   deepEqual(eventsOf(await new Scene('slave').run(control)), ['log_truncated'])
   const uncommitted = await new Scene('member').run({ ...control, cause: 'uncommitted' })
@@ -218,7 +218,7 @@ test('control records are removed without an error, unless the whole log goes wi
   deepEqual(eventsOf(await it.run(control)), ['diverged_log_truncated', 'log_discarded'])
 })
 
-test('only a part without acknowledged messages displaces older ones', async () => {
+test('only a saved part without acknowledged messages evicts older parts', async () => {
   for (const [cause, count] of [
     ['uncommitted', 16],
     ['diverged', 21],
@@ -229,7 +229,7 @@ test('only a part without acknowledged messages displaces older ones', async () 
   }
 })
 
-test('a log is resized only if it has stayed empty', async () => {
+test('the file size changes only if the log is still empty', async () => {
   const it = new Scene('slave')
   const resized = { cause: 'resized', fileSize: 8192 } as const
   await it.run(resized)
@@ -240,7 +240,7 @@ test('a log is resized only if it has stayed empty', async () => {
   ok([...it.disk.contents().values()].some((bytes) => Buffer.from(bytes).includes('8192')))
 })
 
-test('the log stays if its removed part cannot be saved', async () => {
+test('the log is not truncated if the part to remove cannot be saved', async () => {
   const it = new Scene('slave')
   it.disk.faults.failWhen(({ kind, path }) => kind === 'write' && path.includes('/diverged/'), {
     code: 'ENOSPC',

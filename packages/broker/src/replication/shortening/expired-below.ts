@@ -7,7 +7,7 @@ const TIMEOUT_MS = 2000
 /** The key of the runtime info for MessageStore.expiredBelow. */
 export const EXPIRED_BELOW_KEY = 'commitLogExpiredBelow'
 
-/** Resolves to the offset below which a broker's retention has deleted its log; 0 if it does not tell. */
+/** Resolves to the offset below which a broker's retention has deleted its log; 0 if it does not report one. */
 export async function askExpiredBelow(
   client: Pick<RemotingClient, 'invoke'>,
   address: string | null,

@@ -1,10 +1,10 @@
-// Decides, without I/O, what a broker owes when it gives up a part of its log for another broker's.
+// Decides, without I/O, what a broker must do when it discards part of its log in favor of another broker's.
 
 /** Why the log must become shorter. */
 export type Shortening =
   /** An operator has chosen another broker's log, which differs from `at` on. */
   | { readonly cause: 'chosen'; readonly at: number }
-  /** The log that this broker must follow differs from `at` on. Clients may have been told of the records here. */
+  /** The log that this broker must follow differs from `at` on. Clients may have seen the local records. */
   | { readonly cause: 'diverged'; readonly at: number }
   /** The records from `at` on were never acknowledged. `control`: none of them is a message. */
   | { readonly cause: 'uncommitted' | 'control'; readonly at: number }
@@ -13,9 +13,9 @@ export type Shortening =
       readonly cause: 'behind'
       /** See HaStoreNote. */
       readonly expiredBelow: number
-      /** Whether the other broker is known to have had this log, up to `ownFrom`. */
+      /** Whether the other broker is known to have had a copy of this log, up to `ownFrom`. */
       readonly isCopy: boolean
-      /** The offset from which the other broker is known to have other records. */
+      /** The offset from which the other broker is known to have different records. */
       readonly ownFrom?: number | undefined
     }
   /** The log is empty, and gets files of another size. */
@@ -39,11 +39,11 @@ export interface ShorteningPlan {
   readonly end: number | null
   /** The bytes from this offset on are saved in diverged/ first; null for none. */
   readonly savedFrom: number | null
-  /** Whether they may have acknowledged messages. They then stay until an operator deletes them, and can be resent. */
+  /** Whether the saved bytes may hold acknowledged messages, which can be resent. Only an operator deletes those. */
   readonly isPermanent: boolean
-  /** Consumers may have read records from this offset on, whose queue offsets are used again; null if not. */
+  /** Consumers may have read records from this offset on, and their queue offsets will be reused. Otherwise null. */
   readonly forkAt: number | null
-  /** Whether the deletion records and the progress of a replica count records that are removed. */
+  /** Whether a replica's deletion records and progress must be dropped, because they refer to removed records. */
   readonly dropsProgress: boolean
   /** Whether a replica starts over with its master's tables, because the records of some deletions are gone. */
   readonly dropsTables: boolean
@@ -60,7 +60,7 @@ export function planShortening(shortening: Shortening, facts: LogFacts): Shorten
     dropsTables: false,
   }
   if (shortening.cause === 'resized') return { ...none, end: null }
-  // The leader of a Raft group records its breaks, because every member takes them from the log.
+  // In a Raft group only the leader records breaks, because every member reads them from the log.
   const forkFrom = (at: number): number | null => (role === 'member' || at >= facts.end ? null : at)
   if (shortening.cause === 'behind') {
     const ownFrom = Math.max(start, Math.min(shortening.ownFrom ?? facts.end, facts.end))
@@ -94,8 +94,8 @@ export function planShortening(shortening: Shortening, facts: LogFacts): Shorten
 }
 
 /**
- * Whether retention is known to have passed the messages below `offset`: here, or at a broker that has had them. The start
- * of that broker's log proves nothing, because a log also starts later when its files were lost.
+ * Whether the messages below `offset` are known to have expired, here or at a broker that had a copy of them. The start of
+ * that broker's log proves nothing, because lost files also advance it.
  */
 export function hasExpired(
   facts: LogFacts,

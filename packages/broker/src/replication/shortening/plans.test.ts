@@ -108,7 +108,7 @@ for (const [title, shortening, facts, plan] of CASES) {
   test(`the plan for ${title}`, () => equal(planText(shortening, facts), plan))
 }
 
-test('messages have expired only if retention has passed them at either broker', () => {
+test('messages count as expired only if retention has reached them at one of the two brokers', () => {
   equal(hasExpired({ ...FACTS, ageMs: 999 }, 499), false)
   equal(hasExpired(FACTS, 500), true)
   equal(hasExpired({ ...FACTS, ageMs: 1000 }, 0), true)

@@ -1,4 +1,4 @@
-// The only code by which a broker gives up a part of its log for another broker's; see scripts/log-shortening.test.ts.
+// The only code that discards part of a broker's log in favor of another broker's; see scripts/log-shortening.test.ts.
 import { ApogeeError, assert, type Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { isSystemGroup } from '@apogee/protocol'
@@ -53,9 +53,9 @@ export function logFactsOf(
 }
 
 /**
- * Reports the change, records the break, fits the tables, stops the broker, saves the bytes, and only then removes them.
+ * Logs the change, records the break, adjusts the tables, stops the broker, saves the bytes, and only then removes them.
  * After a crash in between, the next start finds the conflict again. Rejects with HA_LOG_NOT_CUT; the store then still
- * opens, with a log that ends where it did, at the cut, or in between.
+ * opens, with a log that ends at its old end, at the truncation point, or in between.
  */
 export async function shortenLog(shortening: Shortening, deps: ShorteningDeps): Promise<void> {
   const { env, log, siteFile, store } = deps
@@ -96,14 +96,14 @@ function fitTables(plan: ShorteningPlan, { end, role }: LogFacts, deps: Shorteni
     logBreaks.addFork(plan.forkAt, env.clock.wallMs())
     // These offsets count messages of this side, and must not reach the master.
     slaveOffsets.clear()
-    // The queues of a discarded log are filled again before that start looks at them.
+    // A discarded log's queues are refilled before the next start checks them, so lower the offsets now.
     if (plan.end === null && !plan.dropsTables)
       lowerLostOffsets(deps, committedOffsets(deps), plan.forkAt)
   }
   if (plan.forkAt !== null || plan.dropsProgress) deletedGroups.clear()
   if (plan.end === null && role !== 'member') deleted.fit(end, end)
   if (plan.dropsProgress) {
-    // A promotion before the master's progress has arrived must not skip other records.
+    // If this replica is promoted before the master's progress arrives, its old progress must not skip records.
     schedule.load([], null)
     schedule.onChange()
     timers.progress.load('{}')

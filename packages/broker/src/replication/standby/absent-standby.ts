@@ -14,7 +14,7 @@ export class AbsentStandby {
     this.deps = deps
   }
 
-  /** Null once a standby has made contact. It can be too high, because the saved offset can be outdated. */
+  /** Null once a standby has connected. The lag may be overestimated, because the saved offset may be outdated. */
   get lag(): StandbyLag | null {
     const lag = this.meter?.lag ?? null
     return lag && { ...lag, isEstimate: true }

@@ -1,4 +1,4 @@
-// The texts of a standby that does not replicate. Each begins with the fact and the action, and ends with the details.
+// The messages of a standby that is not replicating. Each states the problem and the action first, then the details.
 import { shellWord } from '@apogee/base'
 import type { SiteProblem } from '@apogee/protocol'
 import type { SiteState } from './site-state.ts'
@@ -24,7 +24,7 @@ export function unreachable(
   return { code, message: `${fact}. ${advice}${details}` }
 }
 
-/** The primary has lost its role, for example with its volume. `otherSite` is set if it has the longest usable log. */
+/** The primary has lost its role, for example with its volume. `otherSite` is set if the longest usable log is there. */
 export function withoutPrimary(brokerName: string, otherSite: string | null): SiteProblem {
   const where = otherSite === null ? '' : ` -n ${shellWord(otherSite)}`
   const message = `${brokerName} is a standby at both sites. To promote the one with the most messages, run \`apogee standby switch --accept-loss${where}\``

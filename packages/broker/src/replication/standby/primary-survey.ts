@@ -20,7 +20,7 @@ import type { FollowedSite } from './site-state.ts'
 const HOUR_MS = 3_600_000
 const FORCIBLY = 'cleanFileForciblyEnable'
 const KEYS = [...DATA_SETTINGS, ...INHERITED_KEYS, FORCIBLY]
-/** The settings travel in notes, whose size is limited. */
+/** The settings are sent in site notes, whose size is limited. */
 const VALUE_LENGTH_MAX = 2000
 
 /** Asks the primary for its settings, and for the part of its log that a standby must keep. Apogee 0.9.0 answers too. */
@@ -39,7 +39,7 @@ export class PrimarySurvey {
     return this.neededFrom !== null && this.deps.store.minPhysicalOffset > this.neededFrom
   }
 
-  /** The settings that could lose or misread messages, each with its remedy. They are known without the primary too. */
+  /** The settings that could lose or misread messages, each with its fix. Available even while the primary is down. */
   get settingChanges(): string[] {
     const { config, siteFile } = this.deps
     const primary = new Map(Object.entries(siteFile.state.followed?.settings ?? {}))
@@ -71,7 +71,7 @@ export class PrimarySurvey {
     const { env, store } = this.deps
     const ownStart = store.minPhysicalOffset
     if (ownStart <= start) return start
-    // A store counts the age of a copied file from the copy, so a former standby can keep expired messages for days.
+    // A copied file's age counts from the time of the copy, so a former standby can keep expired messages for days.
     const earliestMs = await store.earliestStoreTime()
     if (earliestMs > 0 && earliestMs <= env.clock.wallMs() - reservedHours * HOUR_MS)
       return ownStart

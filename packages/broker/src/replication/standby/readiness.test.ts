@@ -149,13 +149,13 @@ for (const [name, facts, ...codes] of SITES)
     )
   })
 
-test('the reasons fit into a note, and show where they are cut', () => {
+test('the reasons are truncated to fit into a note, and the truncation is marked', () => {
   const [defect] = defectsOf({ ...HEALTHY, settingChanges: ['x'.repeat(5000)] })
   match(defect!.message, /^it x{597}…$/)
   equal(notReadyOf({ ...ALONE, defects: problems(...'abcdefghijk'.split('')) }).length, 8)
 })
 
-test('a slave that is behind does not repeat that for its master', () => {
+test('a slave that is behind does not also report that its master is not ready', () => {
   const master = { ...colleague('master'), notReady: problems(SETTINGS) }
   const facts = {
     ...ALONE,

@@ -1,13 +1,13 @@
-// The one definition of a standby that is ready. Without I/O. The messages have no commands, because both sites show them.
+// Defines when a standby is ready, without I/O. The messages contain no commands, because both sites show them.
 import { NotReady, type SiteProblem } from '@apogee/protocol'
 import type { SiteDeps } from './site-deps.ts'
 
-/** A planned switch stops the writes until the standby has the rest of the log. */
+/** A planned switch stops writes until the standby has copied the rest of the log. */
 const LAG_MS_MAX = 2000
 /** A note carries the reasons twice, and its size is limited. */
 const MESSAGE_LENGTH_MAX = 600
 const REASONS_MAX = 8
-/** Any member of a Raft group can be elected, and would then have these effects. */
+/** These defects matter on every member of a Raft group, because any member can be elected. */
 const DEFECTS_OF_ANY_MEMBER: readonly string[] = [
   NotReady.INCOMPLETE,
   NotReady.SETTINGS,
@@ -40,7 +40,7 @@ export interface SiteFacts {
   readonly place: string
   readonly defects: readonly SiteProblem[]
   readonly isSeeded: boolean
-  /** The places of the brokers that would replicate from this one after a promotion. */
+  /** The places (see SiteNote.place) of the brokers that would replicate from this one after a promotion. */
   readonly replicaPlaces: readonly string[]
   /** The brokers that must store a message before it is acknowledged, including this one. */
   readonly copiesNeeded: number
@@ -50,7 +50,7 @@ export interface SiteFacts {
   readonly oldMembers: readonly string[]
 }
 
-/** Returns what is wrong with one standby, whatever the rest of its site does. */
+/** Returns the defects of one standby, regardless of the rest of its site. */
 export function defectsOf(facts: StandbyFacts): SiteProblem[] {
   const { link, sendObstacle, settingChanges } = facts
   const defects = link === null ? behindOf(facts) : [link]
@@ -112,7 +112,7 @@ function ofMaster(colleagues: readonly Colleague[]): readonly SiteProblem[] {
     'it is configured as a slave, and the standby that would be its master is down or runs Apogee 0.9.0'
   const reasons = colleagues.find(({ place }) => place === 'master')?.notReady
   if (reasons === undefined) return [{ code: NotReady.NOT_PROMOTABLE, message }]
-  // That standby shows the details itself, and its last note may be older than this one's start.
+  // That standby reports the details itself, and its last note may predate this broker's start.
   return reasons.length === 0 ? [] : [behind('the standby that would be its master is not ready')]
 }
 
@@ -122,7 +122,7 @@ function quorumOf(
 ): SiteProblem[] {
   const count = (isUsable: (code: string) => boolean): number => {
     const usable = replicas.filter((one) => (one.defects ?? []).every(({ code }) => isUsable(code)))
-    // Two brokers with one member ID are one voter.
+    // Two brokers with the same member ID count as one voter.
     const places = usable.map(({ address, place }) =>
       !place || place === 'slave' ? address : place,
     )

@@ -40,7 +40,7 @@ test('a planned promotion drains, makes everything durable, and only then saves 
   ])
 })
 
-test('a promotion that accepts loss does not drain, and waits only briefly for silent peers', async () => {
+test('a promotion that accepts loss does not drain, and waits only briefly for unresponsive peers', async () => {
   const it = new SiteScene(STANDBY)
   it.isPeerSilent = true
   const switching = it.roles.promote(true)
@@ -160,7 +160,7 @@ test('only an operator who accepts loss resumes a master whose switch is pending
   deepEqual([it.writes.isStopped, it.restarts], [false, []])
 })
 
-test('a founder overrules the witness only while its log and tables are the promoted ones', () => {
+test('a founding member overrules the witness only while its log and tables are unchanged since the promotion', () => {
   const isOverruled = (state: object, source: string | null): boolean => {
     const it = new SiteScene({ epoch: 3, forkAt: LOG_END, ...state })
     if (source !== null) it.joinRaft().node.tables.current.source = source
@@ -174,7 +174,7 @@ test('a founder overrules the witness only while its log and tables are the prom
   equal(isOverruled({}, null), false)
 })
 
-test('a primary that hears of a later switch is fenced at once, and restarts as a standby', async () => {
+test('a primary that learns of a later switch is fenced at once, and restarts as a standby', async () => {
   const it = new SiteScene({ epoch: 3 })
   const learning = it.roles.learn(LATER, false)
   equal(it.writes.isStopped, true)
@@ -201,7 +201,7 @@ test('a primary that cannot save its demotion stays fenced, and tries again', as
   deepEqual(it.restarts, [null])
 })
 
-test('a demoted group of one remembers the members that it has gained', async () => {
+test('a demoted single-member group remembers the members that were added to it', async () => {
   const dLegerPeers = 'n0-10.2.0.1:10912;n1-10.2.0.2:10912'
   const it = new SiteScene({ group: 'n0-10.2.0.1:10912' }, { dLegerPeers })
   await it.outcome(it.roles.learn(LATER, false))
@@ -263,7 +263,7 @@ test('a diverged standby records the fork when it is promoted', async () => {
   }
 })
 
-test('two notes of a missed switch leave a returning member a standby until its restart', async () => {
+test('a rejoining member that gets two notes about a missed switch stays a standby until it restarts', async () => {
   const it = new SiteScene({ role: 'primary', epoch: 1, otherSites: ['other'] })
   const learn = (): Promise<void> => it.roles.learn({ ...LATER, role: 'primary' }, true)
   await it.outcome(Promise.all([learn(), learn()]))

@@ -25,7 +25,7 @@ interface Parts {
   readonly writes: WriteStop
 }
 
-/** A planned switch for which this standby stops, or has stopped, the primary's writes. */
+/** A planned switch for which this standby is stopping, or has stopped, the primary's writes. */
 interface Preparation {
   readonly attempt: string | null
   readonly epoch: number
@@ -90,7 +90,7 @@ export class RoleSwitch {
     return null
   }
 
-  /** Stops the primary's writes and copies the rest. It replaces an earlier attempt whose command has not committed. */
+  /** Stops the primary's writes and copies the rest of the log. Replaces an earlier attempt that was not committed. */
   async prepare(attempt: string | null, ignoresSettings: boolean): Promise<SiteProblem | null> {
     const { standby } = this.parts
     this.dropPrepared()
@@ -142,7 +142,7 @@ export class RoleSwitch {
     }
   }
 
-  /** Makes this primary win against every promotion up to now, also one at `seenEpoch`. Rejects with a DiskError. */
+  /** Makes this primary override all earlier promotions, including one at `seenEpoch`. Rejects with a DiskError. */
   async keep(seenEpoch: number): Promise<SiteProblem | null> {
     const { peers, standby, writes } = this.parts
     if (standby !== null || this.isEnding || !this.deps.role.isMaster)
@@ -150,9 +150,9 @@ export class RoleSwitch {
     this.lastEpoch = Math.max(this.lastEpoch, seenEpoch)
     const epoch = this.nextEpoch()
     if (writes.pending !== null) await this.overrule(true)
-    // The rest describes the switch that made this site the primary, and stays true.
+    // The other fields describe the switch that made this site the primary, and remain valid.
     else await this.save((state) => (state.role === 'primary' ? { epoch } : {}))
-    // Its replicas must know before the other site reaches them.
+    // The replicas must learn the new epoch before the other site contacts them.
     await Promise.all(peers.local.map((peer) => peers.exchange(peer)))
     return this.isEnding ? failed('the broker has been fenced') : null
   }
@@ -182,7 +182,7 @@ export class RoleSwitch {
     const isForeign = !isOwn && !isExpected && store.hasQueuedMessages
     if (isForeign && change.epoch !== undefined) return
     const { role } = siteFile.state
-    // If another note changes the role first, this one must wait for the restart, which fits the log to that role.
+    // If another note changes the role first, this note must wait for the restart, which adjusts the log to that role.
     const save = (): Promise<void> =>
       this.save((state) => {
         const edit = (state.role === role && changeFor(state, note, isSameSite)) || {}
@@ -204,7 +204,7 @@ export class RoleSwitch {
     return { code: NotReady.NOT_PROMOTABLE, message: obstacle }
   }
 
-  /** The primary resumes when it hears of this. */
+  /** The primary resumes writes when it learns of this. */
   private dropPrepared(): void {
     if (!this.preparation?.expiry) return
     this.preparation.expiry.cancel()
@@ -241,7 +241,7 @@ export class RoleSwitch {
     const { env, flush, ha, log, logBreaks, store, topics } = this.deps
     const { peers, standby } = this.parts
     const forkAt = standby!.commonEnd
-    // Consumers may have read the other side of a divergence.
+    // Consumers may have read from the other branch of a diverged log.
     for (const { hasCommonPart, slave } of ha.raft === null ? ha.conflicts.divergences : [])
       logBreaks.addFork(hasCommonPart ? slave.from : 0, env.clock.wallMs())
     this.stopFollowing()

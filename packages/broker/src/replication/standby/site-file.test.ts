@@ -76,7 +76,7 @@ test('a store without a file is a primary in its configured role', () => {
   })
 })
 
-test('a standby runs as a slave, whatever its settings say', () => {
+test('a standby runs as a slave, regardless of its settings', () => {
   const store = new Store()
   const expected: Values = {
     enableDLegerCommitLog: false,
@@ -193,7 +193,7 @@ test('a change that cannot be saved is logged and not applied, and the next one 
   deepEqual(store.file.state, { ...NO_SITE, epoch: 2 })
 })
 
-test('either copy of the file has the latest role', async () => {
+test('both copies of the file have the latest role', async () => {
   for (const lost of [PATH, `${PATH}.bak`]) {
     const store = await Store.saved({ epoch: 1 })
     await store.save(() => ({ role: 'standby' }))

@@ -34,13 +34,13 @@ test('a note is malformed if a field is missing or has the wrong type', () => {
   for (const text of ['', '{', 'null', '5']) equal(decodeNote(Buffer.from(text)), null)
 })
 
-test('a note may have 16 KiB', () => {
+test('a note is limited to 16 KiB', () => {
   const text = encodeNote(noteOf()).toString()
   deepEqual(decodeNote(Buffer.from(text.padEnd(16_384))), noteOf())
   equal(decodeNote(Buffer.from(text.padEnd(16_385))), null)
 })
 
-test("another site's standby only makes its site known to a primary", () => {
+test("a note from another site's standby only adds that site to a primary's known sites", () => {
   const note = { ...SWITCH, role: 'standby' } as const
   deepEqual(change({ otherSites: ['c:9876'] }, note, false), { otherSites: ['b:9876', 'c:9876'] })
   equal(change({ otherSites: ['b:9876'] }, note, false), null)
@@ -83,21 +83,21 @@ test('a broker takes the role of a broker of its own site that knows a later swi
   deepEqual(change({}, note, true), { ...note, isSeeded: true, ownFrom: 500 })
 })
 
-test('a primary that has missed a switch and the switch back is demoted as of the first one', () => {
+test('a primary that has missed a switch and the switch back is demoted as of the first switch', () => {
   const own = { otherSites: ['a:9876'], standbyOf: 'a:9876' }
   const demoted = { ...AWAY, role: 'standby', isSeeded: true, ownFrom: 500 }
   const ofOwnSite = { ...SWITCH_BACK, otherSites: ['c:9876'] }
   deepEqual(change(own, ofOwnSite, true), { ...demoted, otherSites: ['a:9876', 'c:9876'] })
   const ofStandby = { ...SWITCH_BACK, role: 'standby' } as const
   deepEqual(change(own, ofStandby, false), { ...demoted, otherSites: ['a:9876', 'b:9876'] })
-  // Earlier versions do not tell the switch before the latest one.
+  // Earlier versions do not report the switch before the latest one.
   for (const before of [undefined, FIRST]) {
     const { epoch, ownFrom } = change(own, { ...ofOwnSite, before }, true)!
     deepEqual([epoch, ownFrom], [9, 0])
   }
 })
 
-test('a broker that is no such primary takes the latest switch', () => {
+test('any other broker that has missed both switches adopts the latest one', () => {
   const own = { otherSites: ['a:9876'] }
   for (const [changed, role] of [
     [change({}, SWITCH_BACK, true), 'primary'],
@@ -115,7 +115,7 @@ test("a restored primary takes the epoch before its standby's", () => {
   })
 })
 
-test('a caller is a stranger only if it names other NameServers than the known site', () => {
+test('a caller belongs to another cluster only if its NameServers differ from those of the known site', () => {
   const followed = { site: 'inner:9876', settings: {} }
   const known = { ...NO_SITE, otherSites: ['a1:9876;a2:9876', 'old:9876'] }
   const configured = { ...known, standbyOf: 'a1:9876' }

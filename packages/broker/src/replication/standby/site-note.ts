@@ -37,7 +37,7 @@ export interface SiteNote
   readonly lag?: StandbyLag | undefined
   /** In a note to the sender's own site, for members with a new store. */
   readonly followed?: FollowedSite | undefined
-  /** FollowedSite.site, in a request to a broker that the other site's NameServers list right now. */
+  /** FollowedSite.site. Sent only in requests to a broker that the other site's NameServers currently list. */
   readonly expectedSite?: string | undefined
   /** On a standby: its Raft member ID after a promotion, or `master` or `slave`. */
   readonly place?: string | undefined
@@ -97,8 +97,8 @@ function hasValidOptions({ defects, expectedSite, followed, notReady, place }: S
 }
 
 /**
- * Whether a caller from another site belongs to a different cluster, such as a copy of the primary's volume. It must not
- * hear of a switch, or cause one. Without evidence it is accepted, because a former primary must be fenced.
+ * Whether a caller from another site belongs to a different cluster, such as a copy of the primary's volume. Such a caller
+ * must not learn of a switch or cause one. In doubt a caller is accepted, because a former primary must be fenced.
  */
 export function isStranger(own: SiteState, note: SiteNote): boolean {
   if (own.role === 'primary' && note.role === 'standby') return false
@@ -121,7 +121,7 @@ export function changeFor(
   // A new member or a restored backup knows no other site, and has missed nothing.
   const hasMissed = note.previousEpoch > own.epoch && own.otherSites.length > 0
   if (own.role === 'primary' && saysPrimaryHere && hasMissed) {
-    // The other site was the primary in between, and this log lacks its messages. The next note names the latest switch.
+    // The other site was the primary in between, and this log lacks its messages. The next note reports the latest switch.
     const missed =
       note.before?.epoch === note.previousEpoch
         ? note.before
@@ -132,7 +132,7 @@ export function changeFor(
   if (!isSameSite && note.role === 'standby') {
     const isNew = own.role === 'primary' && note.site !== '' && !own.otherSites.includes(note.site)
     if (!isNew) return null
-    // A primary that has lost its site.json must name the latest switch to the brokers of its site that have missed it.
+    // A primary that has lost its site.json must still report the latest switch to local brokers that missed it.
     const { before, epoch, forkAt, previousEpoch } = note
     const latest = previousEpoch > own.epoch ? { before, epoch, forkAt, previousEpoch } : {}
     return { ...latest, otherSites: withSites(own.otherSites, note.site) }

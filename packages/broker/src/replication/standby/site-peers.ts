@@ -23,7 +23,7 @@ export interface SitePeer {
   heardMs: number
   /** Why the last exchange has failed. */
   failure: string
-  /** Whether it has responded that it knows nothing of sites. */
+  /** Whether the peer has responded that it does not support standby sites. */
   isOld: boolean
   isAsked: boolean
 }
@@ -71,7 +71,7 @@ export class SitePeers {
     return note !== null && this.deps.clock.monotonicMs() < heardMs + CONTACT_MS
   }
 
-  /** The registered brokers that know nothing of sites. */
+  /** The registered brokers that do not support standby sites. */
   get old(): SitePeer[] {
     return [...this.peers.values()].filter((peer) => peer.isOld && this.isListed(peer.address))
   }
@@ -158,7 +158,7 @@ export class SitePeers {
   }
 
   private record(peer: SitePeer, note: SiteNote, askedMs: number | null): Promise<void> {
-    // It was dropped while it was being asked.
+    // The peer was dropped while the request was pending.
     if (this.peers.get(peer.address) !== peer) return Promise.resolve()
     peer.note = note
     peer.heardMs = this.deps.clock.monotonicMs()
@@ -204,7 +204,7 @@ export class SitePeers {
     return this.peers.get(address) ?? insertBounded(this.peers, address, fresh, PEERS_MAX)
   }
 
-  /** Another cluster may get the address of a broker that has moved. A list without a master may be incomplete. */
+  /** Another cluster may reuse the address of a broker that has moved. A list without a master may be incomplete. */
   private dropUnlisted(): void {
     if (this.remoteLists.every(({ master }) => master === undefined)) return
     for (const { address } of this.remote) if (!this.isListed(address)) this.peers.delete(address)

@@ -19,9 +19,9 @@ export interface Switch {
   readonly forkAt: number
 }
 
-/** The facts that a standby remembers of the site from which it has replicated. It stays after a promotion. */
+/** The facts that a standby remembers about the site from which it has replicated. They are kept after a promotion. */
 export interface FollowedSite {
-  /** Its NameServers as it names them itself, which can differ from standbyOf. */
+  /** That site's own list of its NameServers, which can differ from standbyOf. */
   readonly site: string
   /** Its values of the settings that a standby copies or compares. */
   readonly settings: Readonly<Record<string, string>>
@@ -31,9 +31,9 @@ export interface SiteState extends Switch {
   readonly followed?: FollowedSite | undefined
   /** Whether the members drop their Raft state when they follow this site's latest promotion. Apogee 0.9.0 does not. */
   readonly dropsRaftState?: boolean | undefined
-  /** Set from a change of standbyOf until the standby follows, because its log may be that of another cluster. */
+  /** Set from a change of standbyOf until replication begins, because the log may belong to another cluster. */
   readonly formerStandbyOf?: string | undefined
-  /** On a primary: an offset up to which the other site has had the log. */
+  /** On a primary: the other site has had a copy of the log at least up to this offset. */
   readonly standbyEnd?: number | undefined
   /** The switch before the latest one, for brokers that have missed both. */
   readonly before?: Switch | undefined

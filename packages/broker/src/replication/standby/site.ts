@@ -134,7 +134,7 @@ export class Site {
   /** Takes another broker's note, and returns the response. */
   async answer(note: SiteNote, isSameSite: boolean, host: string): Promise<SiteNote> {
     if (!isSameSite && this.standby !== null) {
-      // A standby believes only the brokers that it has asked.
+      // A standby trusts only the responses to its own requests.
       if (this.needsIntroduction(note)) this.peers.introduce(note.address)
       return this.note(false)
     }
@@ -162,13 +162,13 @@ export class Site {
     return this.standby !== null && this.deps.config.values.standbyOf === ''
   }
 
-  /** A standby follows only the first. */
+  /** A standby follows only the first of the other sites. */
   private get askedSites(): readonly string[] {
     const { otherSites } = this.deps.siteFile.state
     return this.standby === null ? otherSites : otherSites.slice(0, 1)
   }
 
-  /** A former primary without standbyOf knows the other site's NameServers only by names that may not work here. */
+  /** A former primary without standbyOf has only addresses of the other site's NameServers that may not work here. */
   private needsIntroduction({ epoch, site }: SiteNote): boolean {
     const { config, siteFile } = this.deps
     const { state } = siteFile
@@ -187,7 +187,7 @@ export class Site {
     return verdicts.sort((a, b) => a.length - b.length)[0]
   }
 
-  /** A master at the other site. One that knows nothing of sites cannot say so itself. */
+  /** A master at the other site. One that does not support standby sites cannot report that itself. */
   private get rival(): SitePeer | undefined {
     const { peers } = this
     if (!this.source.isMaster) return undefined

@@ -19,7 +19,7 @@ async function prepared(): Promise<SiteScene> {
   return it
 }
 
-test('a commit promotes with the epoch of its preparation, also without a link', async () => {
+test('a commit promotes with the prepared epoch, even if the link is down', async () => {
   const it = await prepared()
   it.objections = [{ code: 'STANDBY_PRIMARY_UNREACHABLE', message: '' }]
   const committing = it.roles.commit('one')
@@ -33,7 +33,7 @@ test('a commit promotes with the epoch of its preparation, also without a link',
   )
 })
 
-test('a primary accepts the repetition of a commit, and cannot be prepared', async () => {
+test('a primary accepts a repeated commit, and cannot be prepared', async () => {
   const it = new SiteScene()
   equal(await it.outcome(it.roles.commit('one')), null)
   match(await refusal(it, it.roles.prepare('one', false)), /is not a standby/)
@@ -90,7 +90,7 @@ test('a promotion that accepts loss replaces a prepared switch', async () => {
   equal(it.state.role, 'primary')
 })
 
-test('only the master resumes after an abort, and only for the attempt of its mark', async () => {
+test('only the master resumes writes after an abort, and only for the attempt that stopped them', async () => {
   const it = new SiteScene()
   const mark = { epoch: 5, storeId: 'peer', attempt: 'one' }
   it.roles.abort('zero')
@@ -105,7 +105,7 @@ test('only the master resumes after an abort, and only for the attempt of its ma
   equal(await it.outcome(it.writes.stop(mark, () => true)), 'the switch was aborted')
 })
 
-test('a primary that stays one raises its epoch above the other site, and tells its replicas', async () => {
+test("a primary that keeps its role raises its epoch above the other site's, and notifies its replicas", async () => {
   const it = new SiteScene({ epoch: 3, previousEpoch: 2, forkAt: 100 })
   it.peers.local.push('local')
   equal(await it.outcome(it.roles.keep(2 * WALL_MS)), null)

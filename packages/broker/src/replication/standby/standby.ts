@@ -22,7 +22,7 @@ import { markIn, type SwitchMark } from './write-stop.ts'
 
 /** Interval for the users, settings and order configurations, which are not in the log. */
 const OUTSIDE_LOG_MS = 5000
-/** The tables count as current for this long after they were due. Large ones are copied less often. */
+/** The tables count as current for this long after a copy was due. Large tables are copied less often. */
 const TABLES_LATE_MS = 60_000
 const CATCH_UP_MS = 10_000
 const POLL_MS = 5
@@ -122,7 +122,7 @@ export class Standby {
     return configured !== 'slave' && state.isSeeded ? this.commonEnd : -1
   }
 
-  /** The problem of a cluster whose brokers all respond as standbys; otherwise null. */
+  /** The problem to report if all brokers of the cluster respond as standbys; otherwise null. */
   private get headless(): SiteProblem | null {
     const { config, siteFile } = this.deps
     const { peers } = this
@@ -186,7 +186,7 @@ export class Standby {
     })
   }
 
-  /** The member IDs of the Raft group that a promotion would found; null if it would found none. */
+  /** The member IDs of the Raft group that a promotion would create; null if it would create none. */
   private get group(): string[] | null {
     const { config, siteFile } = this.deps
     const { group } = siteFile.state
@@ -195,7 +195,7 @@ export class Standby {
     return [...(parseRaftPeers(config.values.dLegerPeers || group)?.keys() ?? [])]
   }
 
-  /** Returns why a planned switch must not happen now. The reasons that pass by themselves are last. */
+  /** Returns why a planned switch must not happen now. Transient reasons come last. */
   objections(ignoresSettings: boolean): SiteProblem[] {
     const { store } = this.deps
     const reasons = ignoresSettings ? withoutSettings(this.notReady) : this.notReady

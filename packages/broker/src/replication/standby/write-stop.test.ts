@@ -111,7 +111,7 @@ test('a stop fails if the mark may not be durable, and the writes stay stopped',
   equal(it.writes.isStopped, true)
 })
 
-test('only the standby of the switch resumes the writes, by a later response', async () => {
+test('writes resume only on a later response from the standby that requested the switch', async () => {
   const it = new SiteScene()
   const hear = (fields: Partial<SiteNote>, askedMs = it.clock.monotonicMs()): boolean => {
     it.writes.resumeIfAbandoned(noteOf({ role: 'standby', ...fields }), askedMs)

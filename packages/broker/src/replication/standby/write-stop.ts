@@ -13,7 +13,7 @@ export interface SwitchMark {
   readonly epoch: number
   /** The standby that decides whether the switch happens. */
   readonly storeId: string
-  /** The command that decides instead, if the switch has stages. */
+  /** In a staged switch, the ID of the attempt. The command then decides the outcome instead of the standby. */
   readonly attempt?: string | null
 }
 
@@ -104,7 +104,7 @@ export class WriteStop {
     this.resume(note.address)
   }
 
-  /** On the master. The request to stop may still be under way. */
+  /** On the master. The request to stop may still be in progress. */
   abort(attempt: string): void {
     const { pending } = this
     this.abortedAttempt = attempt

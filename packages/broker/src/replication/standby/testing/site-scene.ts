@@ -1,4 +1,4 @@
-// The parts of a broker around its WriteStop and RoleSwitch, as fakes that record the calls of those two.
+// Fakes of the broker parts that WriteStop and RoleSwitch use. They record the calls that they receive.
 import { silentLogger } from '@apogee/base'
 import { sleep } from '@apogee/env'
 import { drainPromises, SimClock } from '@apogee/env/sim'
@@ -157,7 +157,7 @@ export class SiteScene {
     return this.clock.runForAsync(ms, drainPromises)
   }
 
-  /** Lets `ms` pass. Resolves to the promise's value, to the message of its error, or to `pending`. */
+  /** Advances the clock by `ms`. Resolves to the promise's value, to its error message, or to `pending`. */
   async outcome<T>(promise: Promise<T>, ms = 100): Promise<T | string> {
     let outcome: T | string = 'pending'
     void promise
