@@ -40,7 +40,7 @@ export class DamageReport {
   unlisted = 0
   /** The latest repairs, newest first. */
   readonly latestRepairs: Damage[] = []
-  /** An operator has deleted the log below this offset together with its queues. Only a replica's copy was still wanted. */
+  /** An operator has deleted the log below this offset, and its queues. That is not a loss, but replicas may restore it. */
   emptiedBelow = 0
   private readonly listed = new Map<string, OpenDamage>()
 

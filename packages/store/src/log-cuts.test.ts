@@ -73,7 +73,7 @@ test('the first file is dropped if it has expired or was lost, and only the form
   }
 })
 
-test('uncommitted records are cut by the running log, and given-up ones by the files', () => {
+test('uncommitted records are truncated through the running log, and discarded ones directly in the files', () => {
   const log = new Log()
   const running = { truncate: (at: number) => log.calls.push(`cut ${at}`) }
   log.cut({ cause: 'uncommitted', log: running, at: 100 })
@@ -97,7 +97,7 @@ test('recovery saves a torn tail after a crash', () => {
   deepEqual([log.calls, log.world.disk.list('/store/damaged').length], [['truncate 1050'], 1])
 })
 
-test('recovery saves the files that have records behind the end', () => {
+test('recovery saves the files that have records after the end of the log', () => {
   const savedFor = (cut: Partial<Recovered>): number[] => {
     const log = new Log([0, 1000, 2000])
     const { hasSaved, isChanged } = log.cut({ ...CLEAN, ...cut })

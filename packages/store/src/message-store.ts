@@ -225,7 +225,7 @@ export class MessageStore {
    * whose sends would otherwise be refused when many large messages come due at once.
    */
   isBusyForCopy(size: number): boolean {
-    // The size of a queue's filler would never fit.
+    // FILLER_SIZE marks a filler entry of a queue, and would never fit as a real size.
     return size !== FILLER_SIZE && this.isBusy(Math.max(size, this.options.pendingBytesMax / 2))
   }
 
@@ -271,7 +271,7 @@ export class MessageStore {
     return recordsAt(this.openParts.readDeps, places)
   }
 
-  /** Like `readRecords`, but does not wait for a read that hangs. Its records are `undefined`. */
+  /** Like `readRecords`, but does not wait for a hung read. The records of such a read are `undefined`. */
   readAvailableRecords(places: RecordPlaces): Promise<(Buffer | null | undefined)[]> {
     return availableRecordsAt(this.openParts.readDeps, places)
   }

@@ -1,5 +1,5 @@
-// The only code that removes records from the files of the commit log, as scripts/log-shortening.test.ts checks. Its
-// callers state why, and it keeps the bytes unless they have expired, are lost already, or were never acknowledged.
+// The only code that removes records from the files of the commit log, as scripts/log-shortening.test.ts checks. Callers
+// state the cause. The bytes are saved unless they have expired, are already lost, or were never acknowledged.
 import { assert, unreachable } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
 import type { CommitLog } from './commit-log/commit-log.ts'
@@ -22,7 +22,7 @@ export type Cut =
   | { readonly cause: 'expired'; readonly removals: Removals }
   /** The oldest file was missing and has been recreated, and no copy of its records exists. */
   | { readonly cause: 'lost'; readonly removals: Removals }
-  /** Recovery has found the end of the log. `mayHaveRest`: valid records behind it may have been acknowledged. */
+  /** Recovery has found the end of the log. `mayHaveRest`: valid records after it may have been acknowledged. */
   | {
       readonly cause: 'recovered'
       readonly recovered: Pick<RecoveredLog, 'end' | 'endDoubtful'>

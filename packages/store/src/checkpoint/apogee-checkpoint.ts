@@ -96,7 +96,7 @@ export class ApogeeCheckpoint {
       if (slot.apache.some((time, i) => time !== times[i])) continue
       if (best === null || slot.sequence > best.sequence) best = slot
     }
-    // The times of a deleted checkpoint read as zeros, which match the slot from before the first message.
+    // A deleted checkpoint reads as zero times, which would match the slot saved before the first message.
     if (best === null || (best.sequence < this.sequence && !checkpoint.exists)) return null
     const { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing = [] } = best
     const sums = best.queueSums === undefined ? {} : { queueSums: best.queueSums }

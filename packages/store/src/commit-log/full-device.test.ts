@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { makeWorld } from '../testing/store-fixture.ts'
 import { FullDevice } from './full-device.ts'
 
-test('under a used-up quota, writes are tried less and less often, and resume when it is raised', () => {
+test('when the quota is exhausted, writes are retried with backoff, and resume when it is raised', () => {
   const { clock, disk } = makeWorld(1)
   let isUsedUp = true
   let attempts = 0

@@ -8,7 +8,7 @@ const PROBE_MS = 200
  * failing while the device itself has free space.
  */
 const SYNC_AGAIN_MAX_MS = 5000
-/** While the device becomes full again within this time, the pause before the next write doubles, up to the same time. */
+/** If the device is full again within this time, the pause before the next write doubles. This is also its maximum. */
 const RELAPSE_MS = 3000
 /** A small device counts as usable when this share of it is free, since it may never have `resumeBytes`. */
 const RESUME_SHARE_MAX = 0.1

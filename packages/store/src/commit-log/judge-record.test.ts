@@ -57,7 +57,7 @@ test('only the bytes from `at` up to `limit` count', () => {
   equal(judgeRecord(RULES, 100, new RecordView(), bytes, 100, 199), 'short')
 })
 
-test('the check of a pull agrees with the judge on every flipped bit', () => {
+test('RecordCheck agrees with judgeRecord on every flipped bit', () => {
   const check = new RecordCheck({ ...RULES, has: () => false } as unknown as CheckedRanges)
   check.expect('T', 0)
   const view = new RecordView()

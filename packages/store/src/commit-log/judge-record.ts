@@ -1,5 +1,5 @@
-// Decides for every reader whether the bytes at a log offset are an intact record. Callers choose only the checksums.
-// RecordCheck is the fast form for pulls.
+// Decides for every reader whether the bytes at a log offset are an intact record. Callers choose only which checksums to
+// verify. RecordCheck is the fast form for pulls.
 import {
   inspectRecord,
   RECORD_BLANK,

@@ -12,13 +12,13 @@ export const HEAD_SIZE: number = RECORD_PHYSICAL_OFFSET + 8
 /** The magics of the record versions differ only in their last byte. */
 export const MAGIC_PREFIX: Buffer = Buffer.from([0xda, 0xa3, 0x20])
 
-/** Whether the magic of a record of any version is in its place, for a record that begins at `at`. */
+/** Whether the record that begins at `at` has the magic number of any record version. */
 export function hasRecordMagic(bytes: Uint8Array, at: number): boolean {
   const magic = readInt32(bytes, at + RECORD_MAGIC)
   return magic === RECORD_MAGIC_V1 || magic === RECORD_MAGIC_V2
 }
 
-/** Whether the HEAD_SIZE bytes at `at` begin the record at `offset`. Only `judgeRecord` tells whether it is intact. */
+/** Whether the HEAD_SIZE bytes at `at` are the head of the record at `offset`. Only `judgeRecord` checks integrity. */
 export function isHead(bytes: Uint8Array, at: number, offset: number): boolean {
   return hasRecordMagic(bytes, at) && readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset
 }

@@ -173,7 +173,7 @@ test("saves by Apache's broker cause no alarm if they repeat earlier contents", 
   }
 })
 
-test("a run of Apache's broker hides no damage of a file that it has not saved", () => {
+test("a run of Apache's broker does not hide damage to a file that it has not saved", () => {
   for (const text of ['{"a":11}', '{"a":70}', '{"a"']) {
     const world = stored()
     runApache(world, [])

@@ -57,7 +57,7 @@ export class ConfigChecksums {
   wasDamaged = false
   private readonly disk: Disk
   private readonly files = new Map<string, CheckedFile>()
-  /** The files that Apache's broker may have saved, until they are loaded. Opening the store erases the evidence. */
+  /** The files not yet loaded that Apache's broker may have saved. Opening the store erases the evidence of its run. */
   private ofApache = new Set<string>()
   private loaded: Map<string, FileRecord> | null = null
   /** The version of the file on disk; undefined after a failed write. */

@@ -185,7 +185,7 @@ export class ConfigFile {
     else this.writeNew(text)
   }
 
-  /** Like `save`, and replaces the copy too. It saves twice, so that a crash leaves only the states of an ordinary save. */
+  /** Like `save`, but also replaces the .bak file. It saves twice, so that a crash has the same outcomes as in `save`. */
   saveWithCopy(text: ConfigText, done: Done): void {
     this.save(text, (error) => {
       if (error !== null) return done(error)

@@ -14,7 +14,7 @@ export interface ApacheQueues {
   /** The topics that had queues before its run, or have a folder now. Recovery may find others. */
   readonly topics: readonly string[]
   lacksQueues(topic: string): boolean
-  /** Whether only a deletion explains that the topic lacks queues. RocketMQ 5 also deletes its consumer offsets. */
+  /** Whether the topic's missing queues can only be due to a deletion. RocketMQ 5 also deletes its consumer offsets. */
   wasDeleted(topic: string, hasOffsets: boolean): boolean
 }
 
@@ -27,7 +27,7 @@ export function readApacheQueues(disk: Disk, root: string): ApacheQueues | null 
   const kept = new Set([...folders].filter((topic) => topics.list(`${folder}/${topic}`).length > 0))
   // After a crash, the first messages of a topic may not have reached their queues.
   const isComplete = kept.size > 0 && !disk.exists(`${root}/abort`)
-  // New queues need new messages, which change the checkpoint. Without those, the kept queues show that the log was there.
+  // New queues need new messages, which change the checkpoint. If it is unchanged, kept queues prove the log existed.
   const hadLog = readCheckpoints(disk, root).own !== null
   return {
     topics: [...folders, ...savedTopics(disk, root)],

@@ -37,7 +37,7 @@ interface Waiting {
   place: BlockPlace
   isUrgent: boolean
   readers: BlockDone[]
-  /** Those that serve a client. They give up when the read hangs. */
+  /** The callbacks that serve a client. They stop waiting if the read hangs. */
   clients: BlockDone[]
 }
 

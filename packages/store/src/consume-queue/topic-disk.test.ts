@@ -79,7 +79,7 @@ async function filled(world: World): Promise<Model> {
   return model
 }
 
-test('topics that differ only in case, or that Windows refuses, stay apart through deletions, crashes and foreign files', async () => {
+test('topics that differ only in case or are invalid on Windows stay separate despite deletions, crashes and foreign files', async () => {
   for (let seed = 1; seed <= 12; seed++) {
     const isWindows = seed > 8
     const model = new Model(makeWorld(seed, { ignoresCase: true, isWindows }))
@@ -116,7 +116,7 @@ test('a deleted topic frees its folder, also with foreign files in it', async ()
   deepEqual(world.disk.list(`${QUEUES}/variant.1`), [])
 })
 
-test('on a file system that respects case, every topic has its usual folder', async () => {
+test('on a case-sensitive file system, every topic has its usual folder', async () => {
   const world = makeWorld(1)
   await filled(world)
   deepEqual(world.disk.list(QUEUES), TOPICS.toSorted())

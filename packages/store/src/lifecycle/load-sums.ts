@@ -10,7 +10,7 @@ import { endsDifferently, hasReturnedFiles } from './stale-files.ts'
 import { hasReplicas, type StoredParts } from './store-parts.ts'
 
 interface QueueEnd extends Pick<QueueSums, 'end' | 'lastPlace'>, SavedStart {
-  /** Its files were deleted and its records have expired, so it begins again at its end. */
+  /** The queue's files were deleted and its records have expired, so it restarts at its end offset. */
   readonly isGone: boolean
 }
 
@@ -94,8 +94,8 @@ export function keepEnds(
 }
 
 /**
- * Restored files may be those of a deleted topic, and recovery replaces only the queues for which it finds records. The
- * log still has all records of the later topic. Throws a DiskError.
+ * Restored queue files may belong to a deleted topic, and recovery replaces only the queues for which it finds records. The
+ * log still has all records of the recreated topic. Throws a DiskError.
  */
 export function removeQueuesOfRecreated({ deps, files, options }: StoredParts): void {
   const folder = `${options.root}/consumequeue`

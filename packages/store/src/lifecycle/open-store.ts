@@ -21,7 +21,7 @@ export function openStore(
 ): OpenStore {
   const { clock, disk } = deps
   const startedMs = clock.monotonicMs()
-  // This refusal cannot wait for the plan, because a restore must find no new folder or lock.
+  // This check runs before the plan, so that an unfinished restore finds no new folder or lock.
   checkRestoreEnded(disk, options.root)
   const inside = ['commitlog', 'consumequeue', 'index', 'config'].map(
     (it) => `${options.root}/${it}`,

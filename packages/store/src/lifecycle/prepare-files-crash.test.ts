@@ -71,7 +71,7 @@ const CASES: [title: string, role: OpenRole, harms: Harm[], lost: number[]][] = 
 ]
 
 for (const [title, role, harms, lost] of CASES) {
-  test(`a crash while a start deals with ${title} hides no loss and reuses no offset`, async () => {
+  test(`a crash while startup handles ${title} hides no loss and reuses no offset`, async () => {
     const world = await filled()
     for (const harm of harms) harm(world.disk)
     for (const [it, about] of afterCrashes(world, role)) {
@@ -87,7 +87,7 @@ for (const [title, role, harms, lost] of CASES) {
   })
 }
 
-test('a crash while a start forgets the checkpoint of a restored store keeps the restored messages', async () => {
+test('a crash while startup discards the checkpoint of a restored store keeps the restored messages', async () => {
   const [world, later] = [await filled(30), await filled()]
   for (const path of [`${ROOT}/checkpoint`, `${ROOT}/apogee.checkpoint`]) {
     const chunks = [later.disk.contents().get(path)!]

@@ -1,4 +1,4 @@
-// The driver of `planOpen`. After a crash between any two steps, the next start plans the rest from the files.
+// Runs the steps of `planOpen`. After a crash between two steps, the next start plans the remaining ones from the files.
 
 import { ApogeeError, assert, unreachable } from '@apogee/base'
 import { applyNow } from '@apogee/env'

@@ -171,8 +171,8 @@ async function lowerCheckpoints(parts: StoredParts, at: number): Promise<void> {
 }
 
 /**
- * Removes the units from `at` on from the saved checksums, and returns whether it has. The next start erases these units,
- * and a crash before its first checkpoint would make that look like damage.
+ * Removes the queue entries from `at` on from the saved checksums, and returns whether it did. The next start erases these
+ * entries, and a crash before its first checkpoint would make that look like damage.
  */
 async function lowerSums(parts: StoredParts, sequence: number, at: number): Promise<boolean> {
   const { files, queues, sumsFile } = parts

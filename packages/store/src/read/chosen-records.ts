@@ -8,7 +8,7 @@ import { findPinned, type LogBlock, type LogReader, RUN_MAX, TURN_READS_MAX } fr
 
 /** One turn starts no further read once it has started this many bytes. */
 const TURN_BYTES_MAX = 1 << 20
-/** Until an owner's reads are measured, a turn starts few, because merged ones might be much faster. */
+/** Until an owner's reads are measured, each turn starts only a few, because merged reads might be much faster. */
 const FIRST_READS_MAX = 4
 
 type Loaded = (error: DiskError | null) => void
@@ -20,7 +20,7 @@ export class ChosenRecords {
   readonly indexes: Int32Array
   readonly pins: LogBlock[] = []
   private readonly demand: Demand = { from: 0, to: 0, bytes: 0, reads: 0 }
-  /** The pinned block of the last record that was looked up. The next record is mostly in it too. */
+  /** The pinned block of the last record that was looked up. The next record is usually in it too. */
   private recent: LogBlock | null = null
   private readonly units: QueueUnits
   private readonly reader: LogReader
@@ -62,7 +62,7 @@ export class ChosenRecords {
     return true
   }
 
-  /** Whether the first record is in a place where a read hangs. */
+  /** Whether the first record is in a range with a hung read. */
   startsAtHungPlace(): boolean {
     const [offset, size] = [this.offsetOf(0), this.sizeOf(0)]
     return this.reader.wouldHang(offset, size) && !this.reader.holds(offset, size, this.pins)
@@ -123,7 +123,7 @@ export class ChosenRecords {
       for (i++; i < this.count; i++) {
         const gap = this.offsetOf(i) - end
         const nextEnd = this.offsetOf(i) + this.sizeOf(i)
-        // Other reads wait for a long one at the device, so real gaps are bridged only within the size of a block.
+        // A long read delays others at the device, so a read that spans gaps above GAP_MIN is limited to one block.
         const runMax = gap > GAP_MIN ? reader.blockSize : RUN_MAX
         if (gap < 0 || gap > gapMax || nextEnd - start > runMax) break
         if (reader.mayHang(start, nextEnd - start)) break

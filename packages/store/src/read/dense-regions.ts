@@ -9,7 +9,7 @@ const SPAN_BLOCKS_MIN = 4
 const DENSE_SHARE = 1 / 8
 /** Demand halves in this time, and a block that was read counts as being in the page cache for as long. */
 const RECENT_MS = 10_000
-/** A block saves operations only for readers that are there together, so those are counted in periods of this length. */
+/** A block saves operations only for concurrent readers, so readers are counted in periods of this length. */
 const TOGETHER_MS = 250
 /** Blocks are read again while that copies at most this multiple of the demand. */
 const COPY_FACTOR = 3
@@ -21,7 +21,7 @@ interface Span {
   to: number
 }
 
-/** Records that a reader wants. They lie in the span, and reading only them takes `reads` operations. */
+/** Records that a reader needs. They lie within the span, and reading just these records takes `reads` operations. */
 export interface Demand extends Span {
   bytes: number
   reads: number
@@ -31,15 +31,15 @@ export interface Demand extends Span {
 interface Together extends Span {
   reads: number
   startMs: number
-  /** The operations for each byte of the log in the period before; 0 if that had none. */
+  /** The read operations per byte of the log in the previous period; 0 if there were none. */
   earlierShare: number
 }
 
-/** Its span is that of the recent demand. */
+/** A region's span covers its recent demand. */
 interface Region extends Span {
   demandBytes: number
   readonly together: Together
-  /** Bytes of the blocks that were read again, and those that the saved operations are worth. They fade like the demand. */
+  /** The bytes of blocks that were reread, and the saved operations expressed in bytes. Both decay like the demand. */
   rereadBytes: number
   savedBytes: number
   countedMs: number

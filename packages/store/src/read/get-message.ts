@@ -67,7 +67,7 @@ export class GetResult {
   fromMemory = true
   /** Physical offset behind the last chosen record. */
   endPhysicalOffset = 0
-  /** Whether the disk hangs at the next record, which ends at `endPhysicalOffset`, or at its unit. */
+  /** Whether a read hangs for the next record, which ends at `endPhysicalOffset`, or for its queue entry. */
   isHung = false
 
   private readonly deps: ReadDeps
@@ -331,7 +331,7 @@ export class GetResult {
   }
 
   private readonly loaded = (error: DiskError | null): void => {
-    // The next attempt avoids the place that hangs.
+    // The next attempt avoids the range that hangs.
     if (error !== READ_HANGS) this.failure ??= error
     if (--this.loading > 0) return
     if (this.failure !== null) this.unreadable(this.failure)
@@ -443,7 +443,7 @@ export class GetResult {
     return true
   }
 
-  /** While a replica is down, the records before the damaged one are served, and a consumer is told to ask again. */
+  /** While a replica is down, the records before the damaged one are served, and the consumer is told to retry. */
   private async awaitRepair(repairing: Promise<void>, hasEarlier: boolean): Promise<void> {
     if (hasEarlier || this.query.group !== undefined)
       this.isRepairSlow = !(await this.deps.repairs.endsSoon(repairing))

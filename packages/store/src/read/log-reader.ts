@@ -13,7 +13,7 @@ import { type LogFileSource, readLogFile, readLogFileInTurn } from './log-file-r
  * too.
  */
 export const LOAD_ATTEMPTS_MAX = 4
-/** The most bytes of a read of several records. */
+/** The maximum size of a read that covers several records. */
 export const RUN_MAX: number = 512 << 10
 /** The most reads that one turn at the disk starts. */
 export const TURN_READS_MAX = 32
@@ -99,7 +99,7 @@ export class LogReader {
    */
   hasPlace(offset: number, size: number): boolean {
     const { fileSize } = this.files
-    // The remainder of two floating-point numbers takes much longer than their division.
+    // A floating-point remainder is much slower than a division.
     const fileEnd = (Math.floor(offset / fileSize) + 1) * fileSize
     return size > 0 && offset + size <= fileEnd && offset + size <= this.written()
   }
@@ -365,7 +365,7 @@ export class LogReader {
     block.end = start + length
     block.loading = true
     const loaded = (error: DiskError | null, bytesRead: number): void => {
-      // A block whose read has hung is no longer cached, so the late bytes disturb nobody.
+      // A block whose read has hung is no longer cached, so bytes that arrive late are harmless.
       if (block.failure === READ_HANGS) return
       block.valid = error === null ? bytesRead : 0
       block.end = start + block.valid
@@ -379,7 +379,7 @@ export class LogReader {
       this.readsStarted++
       this.bytesStarted += length
       const into = length === block.buffer.length ? block.buffer : block.buffer.subarray(0, length)
-      // Consumers and the users of a shared block load less instead. Other readers wait for their own bytes.
+      // Reads for consumers and for shared blocks give up when they hang. Other readers wait for their bytes.
       const mayGiveUp = owner.purpose === 'consume' || this.blocks.get(start) === block
       const onHung = mayGiveUp ? () => loaded(READ_HANGS, 0) : undefined
       readLogFileInTurn(this.deps, owner, start, into, loaded, onHung)

@@ -44,7 +44,7 @@ export async function recordsAt(
   return (await recordsOf(source, places, runs)).map((record) => record ?? null)
 }
 
-/** Like `recordsAt`, but a record in a place where a read hangs is `undefined`, so that the others need not wait. */
+/** Like `recordsAt`, but a record whose read hangs is `undefined`, so that the others need not wait. */
 export async function availableRecordsAt(
   source: RecordsSource,
   places: RecordPlaces,

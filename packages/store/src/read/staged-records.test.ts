@@ -55,7 +55,7 @@ test('a read that starts during a staged one leaves its records intact, and retu
 test('a record with a changed byte is never staged, wherever that byte is', async () => {
   const { size } = await storeWith(null)
   const places = Array.from({ length: size }, (_, at) => at)
-  // The inside of the body needs only samples.
+  // Within the body, testing a sample of positions is enough.
   for (const at of places.filter((one) => one < 92 || one > 484 || one % 50 === 0)) {
     const { it } = await storeWith(at)
     const { body, isStaged } = await it.resolve(read(it, 0))

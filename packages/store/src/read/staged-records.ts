@@ -3,12 +3,12 @@ import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { ChosenRecords } from './chosen-records.ts'
 import type { RecordCheck } from './record-check.ts'
 
-/** The process has one workspace. A read that another one starts from its callback does without it. */
+/** The process has only one workspace. A read that starts from another read's callback is not staged. */
 let isInUse = false
 
 /**
- * The fast path of a backlog. It assembles the body of a response in the workspace of the checksum, and verifies each
- * record there. That saves one copy of every record, and the checks find its fields in the processor's cache.
+ * The fast path for reading a backlog. It assembles the response body in the CRC workspace, and verifies each record there.
+ * That saves one copy of every record, and the checks find the record's fields in the CPU cache.
  */
 export class StagedRecords {
   /** The size of the staged records, without their trailers. */
@@ -25,8 +25,8 @@ export class StagedRecords {
   }
 
   /**
-   * Stages the chosen records, which must be loaded. Returns false if one of them needs more than its trailer to be
-   * judged, or is damaged, or if they do not fit. The caller then examines them one by one.
+   * Stages the chosen records, which must be loaded. Returns false if a record cannot be verified by its trailer alone or
+   * is damaged, or if the records do not fit. The caller then examines them one by one.
    */
   stage(): boolean {
     const { check, checked, chosen } = this

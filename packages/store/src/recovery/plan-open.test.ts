@@ -269,7 +269,7 @@ test('a log continues after its absent files with a checkpoint that has no old r
   })
 })
 
-test('the checkpoint keeps its missing ranges, and gets those that have lost records', () => {
+test('the checkpoint keeps its missing ranges, and adds the ranges that have lost records', () => {
   const own = { ...OWN, missing: [[10, 20] as const] }
   const files = [...full(0, 200), ...short(300, 50)]
   const damaged = [
@@ -311,14 +311,14 @@ test('each refusal names the files', () => {
   }
 })
 
-test('after a crash, only missing last files of a store with a checkpoint are a missing end', () => {
+test('after a crash, the end of the log counts as missing only if there is a checkpoint and the last files are gone', () => {
   const facts = { ...INTACT, ...CRASHED, hasQueuesBeyondLog: true }
   equal(textOf(planOpen({ ...facts, own: null, files: [] }, 'alone')), '')
   equal(textOf(planOpen({ ...facts, files: full(0, 200, 300) }, 'alone')), GAP)
   equal(textOf(planOpen({ ...facts, files: withLast(20) }, 'alone')) === MISSING, false)
 })
 
-test('no file counts as damaged if one does not fit the file size', () => {
+test('no file counts as damaged if any file does not match the configured size', () => {
   deepEqual(damagedFiles({ ...INTACT, files: full(0, 250) }), [])
   deepEqual(damagedFiles({ ...INTACT, files: [...full(0), { start: 200, size: 101 }] }), [])
 })

@@ -110,7 +110,7 @@ function checked(
   return refusal === null ? { refusal, steps } : { refusal }
 }
 
-/** After a crash, only the last files of the log know where the queues end. */
+/** After a crash, only the last files of the log show where the queues end. */
 function missingEndRefusal(
   { crashed, files, folder, hasQueuesBeyondLog, isLossAccepted, own, root }: StoreFacts,
   damaged: readonly LogFileDamage[],

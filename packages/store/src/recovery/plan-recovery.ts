@@ -11,7 +11,7 @@ interface RecoveryInput {
   /** Times of Apache's checkpoint, ms; 0 when there is none. */
   physicMsgTimestamp: number
   logicsMsgTimestamp: number
-  /** The store is not so new that its first checkpoint may still have been due. */
+  /** The store is old enough that its first checkpoint must have been written. */
   hadCheckpoint?: boolean
   /** Whether there are consume queues that can be used. */
   hasQueues: boolean
@@ -33,7 +33,7 @@ export interface RecoveryPlan {
    * known.
    */
   durableTime: number
-  /** The checkpoint that said how far the log was synced is lost. */
+  /** The checkpoint that recorded the synced offset of the log is lost. */
   lacksCheckpoint: boolean
   crashed: boolean
 }

@@ -164,7 +164,7 @@ function findDamageEnd(
   const mayBeTorn = crashed || walker.isBlankSpace()
   const next = lacksCheckpoint || !mayBeTorn ? nextRecord(walker, files) : -1
   if (next >= 0) return next
-  // No crash has torn the last record of a closed log. Apache's broker leaves torn ones behind the checkpoint's time.
+  // A cleanly closed log has no torn last record. Apache's broker leaves torn records only after the checkpoint's time.
   const last =
     !crashed && (lacksCheckpoint || lastStoreTimestamp < durableTime) ? walker.endOfLast() : -1
   if (last >= 0 || durableTime === 0) return last
@@ -175,7 +175,7 @@ function findDamageEnd(
   return to >= 0 && walker.view.storeTimestamp <= durableTime ? to : -1
 }
 
-/** Returns where the next valid record behind `walker.at` begins, nearby or in a later file; −1 if there is none. */
+/** Returns where the next valid record after `walker.at` begins, nearby or in a later file; −1 if there is none. */
 function nextRecord(walker: LogWalker, files: LogFiles): number {
   const later = files
     .fileStarts()

@@ -47,7 +47,7 @@ for (const limit of ['sameBelow', 'end'] as const) {
   })
 }
 
-test('a silent replica is asked at growing intervals of at most a minute', async () => {
+test('an unresponsive replica is retried at growing intervals of at most a minute', async () => {
   const it = new RepairScene().connect('silent')
   it.sameBelow = 500
   it.scanFinds(100)
@@ -57,7 +57,7 @@ test('a silent replica is asked at growing intervals of at most a minute', async
   deepEqual([it.listed, it.lost], [['100-200', '700-800'], []])
 })
 
-test('a caller that waits for a repair advances the next attempt, and never postpones it', async () => {
+test('a caller that waits for a repair brings the next attempt forward, and never postpones it', async () => {
   const it = new RepairScene().connect('silent')
   it.scanFinds(100)
   await it.runFor(30_000)
@@ -87,7 +87,7 @@ test('progress resets the interval for the remaining ranges', async () => {
   equal(it.isIntact, true)
 })
 
-test('a range without a copy is announced as lost once, and is repaired if a copy returns', async () => {
+test('a range without a copy is reported as lost once, and is repaired if a copy becomes available', async () => {
   const it = new RepairScene().connect('no_copy')
   it.scanFinds(100)
   equal(it.queue.isPending(0, 500), true)
@@ -121,7 +121,7 @@ test('a range is pending only while there is a replica to ask', async () => {
   equal(it.isIntact, true)
 })
 
-test('nothing is repaired while the messages of a loss are being named', async () => {
+test('nothing is repaired while the lost messages of a range are being identified', async () => {
   const it = new RepairScene().connect()
   it.scanFinds(100)
   it.queue.giveUp(100, 200)
@@ -158,7 +158,7 @@ test('a truncation cancels a running repair', async () => {
   equal(it.bytes.subarray(500, 600).equals(it.intact.subarray(500, 600)), false)
 })
 
-test('a truncation behind all damage does not disturb a repair', async () => {
+test('a truncation beyond all damage does not disturb a repair', async () => {
   const it = new RepairScene().connect()
   const answer = it.hold('answering')
   it.scanFinds(100)
@@ -220,7 +220,7 @@ test('ranges leave the queue with their log files', () => {
   deepEqual(it.queue.missing, [[500, 700]])
 })
 
-test('knows matches exact ranges only', () => {
+test('`knows` matches exact ranges only', () => {
   const it = new RepairScene()
   it.scanFinds(100, 300)
   it.scanFinds(500)
@@ -231,7 +231,7 @@ test('knows matches exact ranges only', () => {
   )
 })
 
-test('examine reports the damage up to the next intact record', async () => {
+test('`examine` reports the damage up to the next intact record', async () => {
   const it = new RepairScene()
   it.corrupt(100, 300)
   it.corrupt(900)
@@ -245,7 +245,7 @@ test('examine reports the damage up to the next intact record', async () => {
   equal(it.reads, 0)
 })
 
-test('examine reads and reports nothing after the stop', async () => {
+test('`examine` reads and reports nothing after the stop', async () => {
   const it = new RepairScene()
   it.corrupt(100)
   const examining = it.queue.examine(100)

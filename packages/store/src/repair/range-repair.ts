@@ -166,7 +166,7 @@ export class RangeRepair {
       const record = rest.subarray(0, Math.max(0, readInt32(rest, 0)))
       const fits = offset + record.length <= Math.min(range.to, fileEnd)
       if (!fits || !this.isCopy(record, offset)) break
-      // Such a copy is of a log that has diverged. Not even a hole record could fill the rest.
+      // Reject a copy that leaves too little room even for a hole record: it comes from a diverged log.
       const left = damagedTo - offset - record.length
       if (!isOwn && damagedTo < fileEnd && left > 0 && left < HEAD_BYTES) break
       // Recovery skips records with zeros in their properties, although their body checksums match.

@@ -36,7 +36,7 @@ class Table extends RangeTable {
   }
 }
 
-test('a scan confirms a suspected or skipped record, and keeps the facts of its reader', () => {
+test('a scan confirms a suspected or skipped record, and keeps the details that its reader reported', () => {
   const table = new Table()
   deepEqual([table.read(10, 20), table.read(15, 25), table.read(30, 40)], [true, false, true])
   table.markLost(30, 40)
@@ -58,7 +58,7 @@ test('a range that differs from the skipped record is requested again', () => {
   }
 })
 
-test('touching ranges merge, and known or empty ranges change nothing', () => {
+test('adjacent ranges merge, and known or empty ranges change nothing', () => {
   const table = new Table()
   table.confirm(10, 20, 'record')
   table.confirm(30, 40, 'record')
@@ -80,7 +80,7 @@ test('only ranges that lie within the bounds are marked as lost', () => {
   deepEqual(table.states, ['10-20 fetching', '30-40 lost', '50-60 fetching'])
 })
 
-test('a removal splits a confirmed range, drops a suspicion, and spares its neighbors', () => {
+test('a removal splits a confirmed range, drops a suspected one, and leaves neighboring ranges unchanged', () => {
   const table = new Table()
   for (const from of [10, 20, 30, 50]) table.read(from, from + 10)
   table.confirm(50, 60, 'record')
@@ -120,7 +120,7 @@ test('damage that retention deletes stays in the report, and is not counted as r
   }
 })
 
-test('a loss is returned once, with the facts of its reader', () => {
+test('a loss is returned once, with the details that its reader reported', () => {
   const table = new Table()
   table.read(10, 20)
   deepEqual(table.publish(), [])

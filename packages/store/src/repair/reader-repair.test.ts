@@ -18,7 +18,7 @@ test('readers of a damaged record wait for one repair, which begins at once', as
   deepEqual([it.isIntact, it.asked, it.listed, it.dispatched], [true, [100], [], []])
 })
 
-test("a reader's suspicion does not count as a missing record", () => {
+test('damage that a reader only suspects does not count as a missing record', () => {
   const it = new RepairScene()
   void it.readerFinds(100)
   deepEqual([it.queue.isOpen, it.queue.overlaps(0, 500)], [false, false])
@@ -26,7 +26,7 @@ test("a reader's suspicion does not count as a missing record", () => {
   deepEqual([it.queue.isOpen, it.queue.overlaps(0, 500)], [true, true])
 })
 
-test('without replicas a reader skips the record, and its message is named once', async () => {
+test('without replicas a reader skips the record, and its message is reported once', async () => {
   const it = new RepairScene()
   for (let i = 0; i < 2; i++) equal(it.readerFinds(100, { message }), null)
   await it.runFor(10)
@@ -35,7 +35,7 @@ test('without replicas a reader skips the record, and its message is named once'
   deepEqual(it.damage.open[0]!.messages, NAMED)
 })
 
-test('a reader that skips a record of a larger range does not give up the rest', async () => {
+test('a reader that skips one record of a larger range does not mark the rest as lost', async () => {
   const it = new RepairScene()
   it.scanFinds(100, 400)
   equal(it.readerFinds(100, { message }), null)
@@ -57,7 +57,7 @@ test('a record that a reader has repaired in a confirmed range is dispatched in 
   deepEqual([it.dispatched, it.queue.missing], [[100], []])
 })
 
-test('readers wait for a silent replica, which is asked once a second', async () => {
+test('readers wait for an unresponsive replica, which is retried once a second', async () => {
   const it = new RepairScene().connect('silent')
   const waiting = it.readerFinds(100)
   equal(await it.ends(waiting, 500), false)
@@ -182,7 +182,7 @@ test('an offset from a client is reported as damage only if a replica has a reco
   deepEqual([it.damage.repairedByKind.record, it.listed], [1, []])
 })
 
-test('an offset from a client does not give up a suspected record', () => {
+test('an offset from a client does not cause a suspected record to be marked as lost', () => {
   const it = new RepairScene().connect('silent')
   void it.readerFinds(100)
   it.queue.repairFrom(null)
@@ -196,7 +196,7 @@ test('an empty range is ignored', () => {
   deepEqual(it.logs, [])
 })
 
-test('the budgets of 10,000 records are remembered', async () => {
+test('the repair attempts of up to 10,000 records are remembered', async () => {
   const it = new RepairScene().connect('no_copy')
   await it.ends(it.readerFinds(100))
   it.written = 0
@@ -229,7 +229,7 @@ test('a truncation cancels the repair of an offset from a client', async () => {
   deepEqual([it.isIntact, it.queue.repairedBytes], [false, 0])
 })
 
-test("a truncation behind a reader's record does not disturb its repair", async () => {
+test("a truncation beyond a reader's record does not disturb its repair", async () => {
   const it = new RepairScene().connect()
   const waiting = it.readerFinds(100)
   it.queue.truncatedFrom(200)

@@ -132,9 +132,9 @@ export class RepairQueue {
     return null
   }
 
-  /** Resolves to whether a repair that `report` has returned ends in the time that a responding replica needs. */
+  /** Resolves to whether a repair returned by `report` finishes within the time that a responsive replica needs. */
   endsSoon(repairing: Promise<void>): Promise<boolean> {
-    // A promise keeps its listeners, and consumers ask again for as long as the replica is down.
+    // Listeners cannot be removed from a promise, and consumers retry for as long as the replica is down.
     if (!this.ends.has(repairing)) {
       const listeners = new Set<() => void>()
       this.ends.set(repairing, listeners)

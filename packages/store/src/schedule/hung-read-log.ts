@@ -1,10 +1,10 @@
 import type { StoreLogger } from '../store-logger.ts'
 import type { HungReads } from './hung-reads.ts'
 
-/** A disk that hangs everywhere would otherwise cause a line for each read. */
+/** Otherwise, a disk on which all reads hang would log a line for each read. */
 const LOGGED_MAX = 8
 
-/** Logs the places of the first hung reads, and the return of the last one. */
+/** Logs the positions of the first hung reads, and logs when the last one has returned. */
 export function logHungReads(hung: HungReads, log: StoreLogger): void {
   let logged = 0
   hung.onChange = ({ length, path, position }, isHung) => {

@@ -85,7 +85,7 @@ const LAYOUTS: Readonly<Record<string, (i: number) => number>> = {
 }
 
 for (const [name, queueOf] of Object.entries(LAYOUTS)) {
-  test(`a hung page holds up only the messages in it, and none is skipped: ${name}`, async () => {
+  test(`a hung page blocks only the messages in it, and none is skipped: ${name}`, async () => {
     for (const weak of [1, 405, 903, 1333]) {
       const disk = await new WeakDisk(weak).fill(queueOf, weak)
       const { it, sent } = disk
@@ -125,7 +125,7 @@ for (const [name, queueOf] of Object.entries(LAYOUTS)) {
   })
 }
 
-test('a hung read is reported within 5 s, and the broker waits for it when it reads for itself', async () => {
+test("a hung read is reported within 5 s, and the broker's internal reads wait for it", async () => {
   const disk = await new WeakDisk(1).fill(() => 0, 100)
   const { it } = disk
   const { physicalOffset, size } = disk.sent[100]!
@@ -170,7 +170,7 @@ async function reopenWithHung(folder: string): Promise<WeakDisk> {
 }
 
 for (const first of ['a pull', 'a synchronous lookup']) {
-  test(`a hung consume queue holds up only its readers and is not rebuilt, if ${first} finds it`, async () => {
+  test(`a hung consume queue blocks only its readers and is not rebuilt, if ${first} finds it`, async () => {
     const disk = await reopenWithHung('/consumequeue/T/0/')
     const { it } = disk
     const lookUp = (): number => it.store.positionOf('T', 0, 5)
@@ -202,7 +202,7 @@ test('a query fails with the reason instead of waiting for a hung read', async (
   ok(it.world.clock.monotonicMs() - startMs < 5000)
 })
 
-test('a store closes cleanly while its own work waits for a hung read', async () => {
+test('a store closes cleanly while its internal work waits for a hung read', async () => {
   const { it, sent } = await new WeakDisk(1, {
     scrubBytesPerSecond: 1 << 30,
     scrubIntervalMs: 1000,

@@ -12,10 +12,10 @@ import {
 /** Ticks are counted instead of time, so that a pause of the process makes no read look hung. */
 const TICK_MS = 1000
 const HUNG_TICKS = 4
-/** Further reads keep their share of the lane, so that a disk that hangs everywhere gets a bounded number of reads. */
+/** Hung reads beyond this number keep their slot in the lane, which bounds the reads on a disk that hangs everywhere. */
 const HUNG_MAX = 128
 
-/** The failure of a read that hangs. It is no damage, so nothing is repaired or skipped because of it. */
+/** The error of a hung read. It does not indicate damage, so nothing is repaired or skipped because of it. */
 export const READ_HANGS: DiskError = Object.assign(new DiskFailure('EAGAIN', 'read', ''), {
   message: 'EAGAIN: a disk read hangs; `apogee doctor` names its file',
 })
@@ -29,7 +29,7 @@ export interface WatchedRead extends FileRange {
 export class HungReads {
   /** Called when a read is found to hang, and again when it has returned. */
   onChange: (range: FileRange, isHung: boolean) => void = () => {}
-  /** A store that is starting has nobody else to serve, so it waits for its synchronous reads. */
+  /** A starting store has no clients to serve, so it waits for its synchronous reads. */
   isServing = false
   private readonly clock: Clock
   private readonly running = new Set<WatchedRead>()
@@ -52,7 +52,7 @@ export class HungReads {
     return [...byPlace.values()].sort((a, b) => a.length - b.length)
   }
 
-  /** Whether the range has all pages of a hung read, so that reading it would hang too. */
+  /** Whether the range covers all pages of a hung read, so that reading it would hang too. */
   wouldHang(range: FileRange): boolean {
     for (const one of this.hung) if (coversPages(range, one)) return true
     return false
@@ -90,7 +90,7 @@ export class HungReads {
     }
   }
 
-  /** Runs `task` within a second. It paces the clients that ask for a hung place again. */
+  /** Runs `task` within a second. The delay slows down clients that retry a hung read. */
   pause(task: () => void): void {
     this.paused.push(task)
     this.timer ??= this.clock.after(TICK_MS, this.tick)

@@ -22,7 +22,7 @@ test('a gap is read if that takes less time than another operation', () => {
     equal(gapWorthReading({ latencyMs, bytesPerMs }), gap, name)
 })
 
-test('a group that reads from the page cache does not hide the device from another', () => {
+test("one group's reads from the page cache do not distort the disk estimate of another", () => {
   const costs = new ReadCosts()
   costs.note(group('cold'), 1000, 5)
   for (let i = 0; i < 1000; i++) costs.note(group('cached'), 1000, 0.002)
@@ -39,7 +39,7 @@ test('the stalls of a throttled volume count as the cost of its operations', () 
   }
 })
 
-test('a latency that one slow read has suggested is measured again', () => {
+test('a latency estimate based on one slow read is measured again', () => {
   const costs = new ReadCosts()
   costs.note(group('G'), 1000, 50)
   for (let i = 0; i < 31; i++) costs.note(group('G'), BLOCK, 2)
@@ -48,7 +48,7 @@ test('a latency that one slow read has suggested is measured again', () => {
   deepEqual(costs.speedOf(group('G')).latencyMs, null)
 })
 
-test('a topic with one message in 20 is read in blocks only if operations are scarce', async () => {
+test('a topic with one message in 20 is read in blocks only if IOPS are limited', async () => {
   const consume = async (bytesPerSecond: number, operationsPerSecond: number) => {
     const limits = { bytesPerSecond, operationsPerSecond }
     const busy = await BusyVolume.fill({ readBlockSize: BLOCK }, limits, 20)

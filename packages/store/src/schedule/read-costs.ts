@@ -10,9 +10,9 @@ const SMALL_BYTES_MAX = 16 << 10
 const LARGE_BYTES_MIN = 64 << 10
 /** The bandwidth of a cloud volume or a gigabit link, which is assumed until it is measured. */
 const ASSUMED_BYTES_PER_MS = 125_000
-/** A throttled volume stalls once in some hundred reads, and the mean must include that. */
+/** A throttled volume stalls once every few hundred reads, and the mean must include those stalls. */
 const SAMPLES_MAX = 256
-/** A mean loses one sample for this many reads of the other size, so that it is measured again in the end. */
+/** A mean drops one sample per this many reads of the other size, so that it is eventually measured again. */
 const AGING_READS = 32
 const OWNERS_MAX = 4096
 
@@ -63,8 +63,8 @@ class MeasuredSpeed implements DiskSpeed {
 const UNKNOWN: DiskSpeed = { latencyMs: null, bytesPerMs: null }
 
 /**
- * Measures the disk from the reads that happen anyway. Each owner has its own figures, because one whose records are in
- * the page cache would hide the device from the others.
+ * Measures the disk from ordinary reads. Each owner has its own figures, because an owner whose records are in the page
+ * cache would make the device look faster to the others.
  */
 export class ReadCosts {
   private readonly speeds = new Map<string, MeasuredSpeed>()

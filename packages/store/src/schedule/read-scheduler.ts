@@ -124,7 +124,7 @@ export class ReadScheduler {
     return new Promise((resolve) => this.run(owner, resolve))
   }
 
-  /** Whether the owner may start reads that nobody has asked for yet, without delaying anybody who waits. */
+  /** Whether the owner may read ahead without delaying anybody who is waiting for the disk. */
   hasSpareRoom(owner: ReadOwner): boolean {
     const lane = this.laneOf(owner)
     return lane.bytesMax === QUIET_BYTES_MAX && !lane.isFull
@@ -175,7 +175,7 @@ export class ReadScheduler {
     const watched = { path: file.path, position, length, ticks: 0, onHung: hangs }
     if (onHung === undefined && this.hung.wouldHang(watched)) {
       waitOrGiveUp()
-      // It only waits for the read that hangs there, and takes nothing from the disk.
+      // This read only waits for the hung read of the same range, and puts no load on the disk.
       if (this.awaitingHung.has(end)) file.read(into, 0, length, position, end, lane.name)
       return
     }

@@ -37,7 +37,7 @@ export class RepairScene {
   written: number = LOG_END
   sameBelow: number = LOG_END
   replica: 'has_copy' | 'no_copy' | 'silent' = 'has_copy'
-  /** The replica's answers wait for this promise, and reads of the log for that one. */
+  /** The replica's answers wait for `answering`, and reads of the log wait for `reading`. */
   answering: Promise<void> | null = null
   reading: Promise<void> | null = null
   readError: Error | null = null
