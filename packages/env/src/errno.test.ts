@@ -5,14 +5,14 @@ import { getSystemErrorName } from 'node:util'
 import { diskErrorKind, errnoName } from './errno.ts'
 import { systemFailure } from './node/system-failure.ts'
 
-test('the numbers agree with those of this system', () => {
+test('the errno numbers match those of this system', () => {
   for (const [code, number] of Object.entries(constants.errno)) {
     if (diskErrorKind({ code }) !== 'other')
       equal(errnoName('UNKNOWN', -number, process.platform), code)
   }
 })
 
-test('an error that Node cannot name gets its name and kind from its number', () => {
+test('an error that Node has no name for gets its name and kind from its errno number', () => {
   for (const [name, kind] of [
     ['EDQUOT', 'full'],
     ['ESTALE', 'unreachable'],
@@ -27,7 +27,7 @@ test('an error that Node cannot name gets its name and kind from its number', ()
   }
 })
 
-test('a number is read as that of its own system', () => {
+test('an errno number is interpreted for the given operating system', () => {
   equal(errnoName('UNKNOWN', -70, 'darwin'), 'ESTALE')
   equal(errnoName('UNKNOWN', -70, 'linux'), 'ECOMM')
   equal(errnoName('Unknown system error -69', undefined, 'darwin'), 'EDQUOT')

@@ -73,12 +73,12 @@ const ERRNOS: Readonly<Record<string, Errno>> = {
   ENOLCK: ['busy', { linux: 37, darwin: 77 }],
 }
 
-/** Node's code for a number that libuv has no name for. Its asynchronous calls say UNKNOWN, and give the number apart. */
+/** Node's code for an errno that libuv has no name for. Asynchronous calls report UNKNOWN, with the number in a field. */
 const UNNAMED = /^(?:UNKNOWN|Unknown system error (-?\d+))$/
 
 /**
- * Returns the errno name of an error of Node's, which lacks the names of EDQUOT, ESTALE, EUCLEAN and others. Returns
- * `code` if it is a name already, or if the number is unknown here too.
+ * Returns the errno name of a Node error. Node has no names for EDQUOT, ESTALE, EUCLEAN and others. Returns `code` if it is
+ * already a name, or if the number is unknown here too.
  */
 export function errnoName(code: string, errno: unknown, platform: string): string {
   const unnamed = UNNAMED.exec(code)
@@ -93,7 +93,7 @@ export function diskErrorKind(error: unknown): DiskErrorKind {
   return ERRNOS[String(code)]?.[0] ?? 'other'
 }
 
-/** Whether the disk will take no writes until it is repaired, mounted again or reachable again. */
+/** Whether the disk rejects all writes until it is repaired, remounted or reachable again. */
 export function isDiskBroken(error: unknown): boolean {
   const kind = diskErrorKind(error)
   return kind === 'failing' || kind === 'read-only' || kind === 'unreachable'

@@ -8,7 +8,7 @@ export interface FileRange {
   readonly length: number
 }
 
-/** Whether a read of `range` touches every page that one of `other` does. */
+/** Whether a read of `range` touches every page that a read of `other` touches. */
 export function coversPages(range: FileRange, other: FileRange): boolean {
   if (range.path !== other.path) return false
   return firstPage(range) <= firstPage(other) && lastPage(range) >= lastPage(other)

@@ -1,4 +1,4 @@
-/** No topic, queue, table or other file of ours begins with a dot, `@`, `#` or `$`. */
+/** No topic, queue, table or other Apogee file has a name that begins with a dot, `@`, `#` or `$`. */
 const FOREIGN_NAME = new RegExp(
   `^(?:${[
     // .DS_Store, ._*, .Trashes, .nfs*, .fuse_hidden*, .snapshot and .zfs; @eaDir and #recycle of a NAS; $RECYCLE.BIN

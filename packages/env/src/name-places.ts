@@ -1,4 +1,4 @@
-// Keeps names apart that a file system takes for the same, such as `orders` and `Orders` on a Mac. The first keeps its
+// Keeps names apart that a file system treats as equal, such as `orders` and `Orders` on a Mac. The first keeps its
 // usual place, and each later one goes into the first subfolder in which it collides with nothing:
 //
 //   orders    variant.1/Orders    variant.2/ORDERS
@@ -27,14 +27,14 @@ export class NamePlaces {
     this.folder = folder
   }
 
-  /** Returns null if every name can have its usual place. A folder with variants keeps them on any file system. */
+  /** Returns null if no name needs a variant folder. Existing variants stay in use on any file system. */
   static of(disk: Disk, folder: string): NamePlaces | null {
     const isNeeded =
       disk.isWindows === true || ignoresCase(disk, folder) || disk.exists(`${folder}/variant.1`)
     return isNeeded ? new NamePlaces(disk, folder) : null
   }
 
-  /** Returns the path of a name. Without a place, it gets one that does not exist. */
+  /** Returns the path of a name, or a nonexistent path if the name is unknown. */
   find(name: string): string {
     const variant = this.load().get(name)
     return variant === undefined ? `${this.folder}/variant.0/${name}` : this.pathIn(variant, name)
@@ -102,12 +102,12 @@ export class NamePlaces {
   }
 }
 
-/** Names with the same key may be one file. APFS also ignores how an accented letter is composed. */
+/** Names with the same key may refer to the same file. APFS also ignores Unicode normalization. */
 function keyOf(variant: number, name: string): string {
   return `${variant}/${name.normalize('NFD').toLowerCase().toUpperCase()}`
 }
 
-/** Looks for the nearest existing folder under another spelling, which needs no write. */
+/** Looks up the nearest existing folder in a different case, so that no write is needed. */
 function ignoresCase(disk: Disk, folder: string): boolean {
   const slash = folder.lastIndexOf('/')
   if (slash < 0) return false

@@ -9,7 +9,7 @@ const PATH = import.meta.filename
 const CONTENT = readFileSync(PATH)
 const WEAK = 100
 
-/** A read worker whose reads at WEAK wait until the gate opens. */
+/** A read worker whose reads at WEAK block until the gate opens. */
 const WORKER = `
   const fs = require('node:fs')
   const { parentPort, workerData: { memory, gate, url } } = require('node:worker_threads')

@@ -10,7 +10,7 @@ const WAIT_MS = 2000
 /** The time that a new worker gets to start. */
 const BEGIN_MS = 10_000
 const STUCK_MAX = 4
-/** Starting the worker blocks the caller for tens of milliseconds, so it outlives the interval of periodic checks. */
+/** Longer than the interval of periodic checks, because starting the worker blocks for tens of milliseconds. */
 const IDLE_MS = 600_000
 
 interface Reader {
@@ -52,7 +52,7 @@ export class BoundedReads {
       if (result < 0) throw new DiskFailure(getSystemErrorName(result), 'read', path)
       return result
     }
-    // The worker has not even begun, which says nothing about the disk.
+    // The worker has not begun the read, so this timeout says nothing about the disk.
     if (batch.stopAt(0)) {
       this.hasFailed = true
       return readSync(fd, into, offset, length, position)
@@ -87,7 +87,7 @@ export class BoundedReads {
       if (this.reader?.worker === worker) this.reader = null
       void worker.terminate()
     }
-    // Messages that nobody takes would pile up.
+    // Unread messages would accumulate.
     worker.on('message', () => {}).on('error', end)
     worker.unref()
     this.reader = { worker, batch, idleTimer: setTimeout(end, IDLE_MS).unref() }

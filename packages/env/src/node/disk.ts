@@ -144,7 +144,7 @@ export class NodeDisk implements Disk {
   }
 
   lock(path: string): DiskLock | null {
-    // A share may not enforce the lock, and two brokers would then write one store.
+    // A network share may not enforce the lock, and two brokers would then write to the same store.
     if (this.isWindows && win32.toNamespacedPath(path).startsWith('\\\\?\\UNC\\')) {
       const text = `on Windows, a store on a network share is not supported (${path}): use a local drive`
       throw new ApogeeError('STORE_PLATFORM_UNSUPPORTED', text)

@@ -215,7 +215,7 @@ function tlsOptions(tls: NonNullable<ConnectOptions['tls']>, host: string): Conn
   return options
 }
 
-/** Node.js 24.18 takes an IPv6 address for a host name, and so rejects every certificate. */
+/** Node.js 24.18 treats an IPv6 address as a host name, and so rejects every certificate. */
 function checkIpv6Identity(address: string, { raw }: PeerCertificate): Error | undefined {
   if (new X509Certificate(raw).checkIP(address.split('%')[0]!) !== undefined) return undefined
   const error = new Error(`the certificate's altnames do not list the address ${address}`)

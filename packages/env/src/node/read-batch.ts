@@ -17,7 +17,7 @@ const DATA_BYTES = 1 << 20
 const [FD, POSITION, LENGTH, START, RESULT, TOOK_MS, FIELDS] = [0, 1, 2, 3, 4, 5, 6]
 const HEAD_BYTES = READS_MAX * FIELDS * Float64Array.BYTES_PER_ELEMENT
 
-/** The message to the worker. It has the shared memory that each read fills, or null for the data of the batch. */
+/** The message to the worker. For each read, it has the shared memory to fill, or null to use the batch's data area. */
 export type ReadTargets = (SharedArrayBuffer | null)[]
 
 /** One `pread`. */
@@ -53,7 +53,7 @@ export class ReadBatch {
     return this.begun > this.targets.length
   }
 
-  /** Blocks the thread. Returns false if the worker takes longer than `beginMs` to begin, or than `readMs` for a read. */
+  /** Blocks the thread. Returns false if the worker needs more than `beginMs` to begin, or `readMs` for one read. */
   waitUntilDone(beginMs: number, readMs: number): boolean {
     let [seen, seenMs] = [0, performance.now()]
     for (let { begun } = this; begun <= this.targets.length; { begun } = this) {

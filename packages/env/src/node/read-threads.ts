@@ -16,7 +16,7 @@ const SLOW_WORKERS_MAX: Readonly<Record<ReadLane, number>> = { urgent: 1, backgr
 const SLOW_READ_MS = 0.06
 const COPY_BYTES_PER_MS = 1e6
 const DURATION_SAMPLES = 15
-/** Workers that a lane may start in place of stuck ones. */
+/** The number of workers that a lane may start to replace stuck ones. */
 const SPARE_WORKERS = 6
 /** A read is stuck if two successive checks find it in progress. */
 const CHECK_MS = 250
@@ -132,7 +132,7 @@ export class ReadThreads {
     finish(lane, batch, reads.slice(0, reader.firstIndex), 0)
   }
 
-  /** Returns the first waiting read that needs a thread. Those before it wait for a stuck read instead. */
+  /** Returns the first queued read that needs a thread. Reads ahead of it are set to wait for a stuck read. */
   private next({ name, waiting }: Lane): ThreadRead | undefined {
     while (this.stuck.size > 0 && waiting.size > 0) {
       const one = waiting.peek()!

@@ -1,5 +1,5 @@
-// Removes a folder that is empty except for names that `Disk.list` leaves out. A mount point fails with EBUSY before
-// anything in it is removed.
+// Removes a folder that is empty except for names that `Disk.list` omits. For a mount point, it fails with EBUSY before
+// anything is removed.
 import { readdirSync, rmdirSync, rmSync } from 'node:fs'
 import { readdir, rm, rmdir } from 'node:fs/promises'
 import { isForeignName } from '../foreign-names.ts'

@@ -32,7 +32,7 @@ const WORKER = `
     parentPort.postMessage(null)
   })`
 
-test('a stuck read holds up neither its batch nor later reads, and reads of its page take no thread', async (t) => {
+test('a stuck read blocks neither its batch nor later reads, and reads of its page use no thread', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'apogee-reads-'))
   const path = join(folder, 'file')
   writeFileSync(path, CONTENT)

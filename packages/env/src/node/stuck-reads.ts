@@ -5,7 +5,7 @@ export class StuckReads {
   private readonly joined = new Map<FileRange, (() => void)[]>()
   private readonly scarceAt: number
 
-  /** With `scarceAt` stuck reads, no further thread is risked on a page that one of them reads. */
+  /** Once `scarceAt` reads are stuck, a read that shares any page with one of them gets no thread. */
   constructor(scarceAt: number) {
     this.scarceAt = scarceAt
   }
@@ -18,7 +18,7 @@ export class StuckReads {
     if (!this.joined.has(read)) this.joined.set(read, [])
   }
 
-  /** Returns true if `read` has all pages of a stuck read. `resume` is then called when that one has returned. */
+  /** Returns true if `read` must wait for a stuck read of its pages. `resume` is called when the stuck read returns. */
   join(read: FileRange, resume: () => void): boolean {
     const joins = this.size < this.scarceAt ? coversPages : sharesPage
     for (const [stuck, waiting] of this.joined) {

@@ -1,7 +1,7 @@
 import { errnoName } from '../errno.ts'
 import { DiskFailure, diskFailure, errorField } from '../failures.ts'
 
-/** `diskFailure` for the errors of this machine's file system, which Node does not always name. */
+/** `diskFailure` for errors of the local file system, for which Node does not always have a name. */
 export function systemFailure(error: unknown, call: string, path: string): DiskFailure {
   const failure = diskFailure(error, call, path)
   const name = errnoName(failure.code, errorField(error, 'errno'), process.platform)

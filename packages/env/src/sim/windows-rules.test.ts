@@ -32,7 +32,7 @@ test('windowsName gives every name a spelling that Windows accepts, and keeps or
   for (const name of ['%RETRY%CON', 'CONSOLE', '10.0.0.1@DEFAULT']) equal(windowsName(name), name)
 })
 
-test('Windows replaces no open file or folder, and moves no folder with an open file', () => {
+test('Windows cannot replace an open file or a folder, or move a folder with an open file', () => {
   const disk = windowsDisk()
   const file = disk.open('/a/0/open', { create: true })
   disk.open('/a/closed', { create: true }).close()
@@ -46,7 +46,7 @@ test('Windows replaces no open file or folder, and moves no folder with an open 
   deepEqual(disk.list('/B/0'), ['moved'])
 })
 
-test('Windows syncs no folder, so a power failure can undo a new name', () => {
+test('Windows cannot sync a folder, so a power failure can undo a new directory entry', () => {
   const disk = windowsDisk()
   disk.makeFolder('/a')
   disk.syncDirectory('/')

@@ -7,7 +7,7 @@ import { Inode } from './inode.ts'
 import { Folder } from './name-tree.ts'
 
 const NAME_LENGTH_MAX = 255
-/** Node.js can create device names and names with a last dot or space, but most other programs cannot remove them. */
+/** Node.js can create device names and names with a trailing dot or space, but most other programs cannot remove them. */
 const DEVICES = /^(?:con|prn|aux|nul|com\d|lpt\d)(?:\.|$)/i
 const CHARACTERS = /[<>:"\\|?*]|[^ -\uffff]|[. ]$/
 
@@ -19,7 +19,7 @@ export function checkWindowsPath(call: string, path: string): void {
   }
 }
 
-/** MoveFileEx replaces neither a folder nor an open file, and moves no folder with an open file in it. */
+/** MoveFileEx cannot replace a folder or an open file, or move a folder that contains an open file. */
 export function checkWindowsRename(state: DiskState, source: string, target: string): void {
   checkWindowsPath('rename', target)
   const isMoveRefused = state.find(source) instanceof Folder && isInUse(state, source)
@@ -29,7 +29,7 @@ export function checkWindowsRename(state: DiskState, source: string, target: str
 
 function isInUse(state: DiskState, path: string): boolean {
   const node = state.find(path)
-  // The name is one reference.
+  // The directory entry itself counts as one reference.
   if (node instanceof Inode) return node.references > 1
   return [...(node?.children.keys() ?? [])].some((name) => isInUse(state, `${path}/${name}`))
 }
