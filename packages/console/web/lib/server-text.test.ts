@@ -4,7 +4,7 @@ import { adminCommands } from '@apogee/admin'
 import { shellWord } from '@apogee/base'
 import { nameServerOption, pasteable, textParts, withStandbyNames } from './server-text.ts'
 
-test('every command that asks a cluster gets the NameServers', () => {
+test('every command that contacts a cluster gets the NameServers', () => {
   const paths = adminCommands.flatMap(({ path }) => path?.join(' ') ?? [])
   for (const words of [...paths, 'doctor', 'tail orders', 'backup --to DIR', 'access status'])
     equal(pasteable(`apogee ${words}`, ['b:1']), `apogee ${words} -n b:1`)

@@ -2,7 +2,7 @@
 
 const ASKING =
   /^apogee (?:access(?! enable)|acl|admin|backup|bench|client|consume|dlq|doctor|export|group|kv|message|metadata|producer|send|standby|tail|topic|user)(?: |$)/
-/** Without a verb, these words start a server. Some verbs concern only the local machine. */
+/** Without a subcommand, these commands start a server. Some subcommands concern only the local machine. */
 const ASKING_WITH_VERB =
   /^apogee (?:broker|cluster|namesrv) (?!-|(?:start|status|stop|kill|pause|resume)(?: |$))|^apogee broker status(?: |$)/
 const CONNECTION = / (?:-n|--namesrvAddr|--context)(?:[ =]|$)/
@@ -15,7 +15,7 @@ export function nameServerOption(nameservers: readonly string[]): string {
   return `-n ${/^[\w@%+=:,./-]+$/.test(list) ? list : `'${list.replaceAll("'", `'\\''`)}'`}`
 }
 
-/** Adds the NameServers to a command that asks a cluster and names none. */
+/** Adds the NameServers to a command that contacts a cluster and specifies none. */
 export function pasteable(command: string, nameservers: readonly string[]): string {
   const asksCluster = ASKING.test(command) || ASKING_WITH_VERB.test(command)
   if (!asksCluster || CONNECTION.test(command) || nameservers.length === 0) return command

@@ -11,7 +11,7 @@ function broker(name: string, site: Partial<Site>): Reporter {
   return { name, brokerName: name.split('/')[0]!, site: { ...usual, ...site } as Site }
 }
 
-test('a broker name is ready if any standby is, and unknown without a verdict', () => {
+test('a broker name is ready if any standby is, and unknown if readiness is not reported', () => {
   const [ready, full, old] = [{ notReady: [] }, { notReady: [FULL] }, {}].map((site) =>
     broker('a', site),
   ) as [Reporter, Reporter, Reporter]
@@ -34,7 +34,7 @@ test('each reason is listed once, with the brokers that report it', () => {
   ])
 })
 
-test('a disaster names the most current standby of each lost broker name', () => {
+test('in a disaster, the most up-to-date standby of each lost broker name is selected', () => {
   const best = broker('a/2', { ...CUT_OFF, logEnd: 9 })
   const slave = broker('a/3', { ...CUT_OFF, logEnd: 10, canBePromoted: false })
   const empty = broker('b', { ...CUT_OFF, canBePromoted: false })

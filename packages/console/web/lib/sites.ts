@@ -1,4 +1,4 @@
-// Combines what the brokers of this site report about both sites. The brokers alone judge whether a standby is ready.
+// Combines what the brokers of this site report about both sites. Only the brokers decide whether a standby is ready.
 import type { Row } from './api.ts'
 
 type Replica = Row<'cluster.replicas'>
@@ -13,7 +13,7 @@ export interface Reason {
 }
 
 export interface Disaster {
-  /** For each broker name without a primary, its most current standby; null if none can be promoted. */
+  /** For each broker name without a primary, its most up-to-date standby; null if none can be promoted. */
   readonly lost: readonly (readonly [brokerName: string, best: Site | null])[]
   /** The broker names that still replicate from the primary site. */
   readonly replicating: readonly string[]

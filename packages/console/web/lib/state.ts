@@ -22,7 +22,7 @@ export const state = {
   preferences: storedPreferences(),
 }
 
-/** The NameServers that the console asks; none before a login. */
+/** The NameServers that the console queries; empty before login. */
 export function ownNameServers(): readonly string[] {
   return state.session?.cluster?.nameservers ?? []
 }

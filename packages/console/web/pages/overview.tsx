@@ -106,7 +106,7 @@ export function OverviewPage() {
   )
 }
 
-/** Omits the findings that the notice of a disaster already has: those of the standbys that have lost their primary. */
+/** Omits the findings that the disaster notice already shows: standbys that have lost their primary. */
 function withoutDisaster(checks: Loaded<Output<'doctor.examine'>>, disaster: Disaster | null) {
   const data = checks.data?.filter(
     ({ id, status, target }) =>

@@ -1,4 +1,4 @@
-// The other site and the link to it, in the picture of a broker name. Only this site's brokers are asked.
+// The other site and the link to it, in the diagram of a broker name. Only this site's brokers are queried.
 
 import type { Row } from '../lib/api.ts'
 import { formatNumber, formatSpan, formatTime } from '../lib/format.ts'
