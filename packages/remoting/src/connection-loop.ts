@@ -50,7 +50,7 @@ interface ConnectionLoopOptions {
   /** LanguageCode of the frames we write. */
   language: number
   version?: number | undefined
-  /** A new connection must have sent a whole frame within this time. Only refused connections have a finite one. */
+  /** A new connection must send a whole frame within this time. The limit is finite only for refused connections. */
   firstFrameMs: number
   connectTimeoutMs: number
 }

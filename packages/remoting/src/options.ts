@@ -76,7 +76,7 @@ export interface RemotingServerOptions extends ConnectionLimits {
 const MIB = 1024 * 1024
 const APACHE_IDLE_MS = 120_000
 
-/** Apache's servers limit only the idle time, so a slow transfer gets at least as long. */
+/** Apache's servers limit only the idle time, so a slow transfer is allowed at least that long. */
 export function idleLimits(
   idleMs: number,
 ): Pick<ConnectionLimits, 'idleMs' | 'frameAssemblyMs' | 'outputStalledMs'> {

@@ -206,7 +206,7 @@ export class RemotingServer {
     this.refusals.add(socket, `too many connections: ${refusal.key}=${refusal.limit} is reached`)
   }
 
-  /** Counts a new connection. At a limit, it takes the place of one that has sent no frame within firstFrameMs. */
+  /** Counts a new connection. At a limit, it evicts one that has sent no frame within firstFrameMs. */
   private admit(address: string): ConnectionRefusal | null {
     const openedBeforeMs = this.loop.clock.monotonicMs() - this.options.firstFrameMs
     const refusal = this.counts.add(address, this.options)

@@ -22,7 +22,7 @@ export class SilentConnections {
     if (own.size === 0) this.byAddress.delete(address)
   }
 
-  /** Removes and returns the oldest one that was opened before `openedBeforeMs`. A null address stands for any. */
+  /** Removes and returns the oldest connection opened before `openedBeforeMs`. A null address matches any address. */
   take(address: string | null, openedBeforeMs: number): Connection | null {
     for (const connection of address === null ? this.all : (this.byAddress.get(address) ?? [])) {
       if (connection.openedMs >= openedBeforeMs) break

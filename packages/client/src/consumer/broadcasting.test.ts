@@ -130,7 +130,7 @@ test('groups whose names differ only in case keep separate offsets on a disk tha
   equal([...disk.contents().keys()].filter((path) => path.endsWith('offsets.json')).length, 2)
 })
 
-test('a group whose name Windows refuses keeps its offsets there', async () => {
+test('on Windows, a group keeps its offsets even if its name is not a valid file name', async () => {
   const world = await worldOf(SEED + 5)
   const own = world.clientEnv(1)
   const disk = new SimDisk({ clock: own.clock, prng: new Prng(SEED), isWindows: true })

@@ -17,7 +17,7 @@ const HANG_MS = 5000
 const UNREADABLE_MS = 60_000
 /** Failed reads that are further apart do not belong together, ms. */
 const READ_AGAIN_MS = 2000
-/** A node that would reject sends leaves an election to the others for this long, ms. */
+/** How long a node that would reject sends waits for another node to be elected, in ms. */
 const DEFER_MS = 2000
 
 type JudgedLog = Pick<RaftLog, 'isShortOfRoom' | 'isStuck' | 'lacksRecords' | 'replication'>

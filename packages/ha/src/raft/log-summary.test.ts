@@ -25,7 +25,7 @@ test('logs with the same records belong together, whatever their terms say', () 
   equal(areDiverged(log(0), log(900), NOTHING), false)
 })
 
-test('a log from before the group diverges from a shorter one with a later term, because neither could be elected', () => {
+test('a log that predates the group counts as diverged from a shorter one with a later term, as neither could be elected', () => {
   equal(areDiverged(log(900), log(500, '1@100'), SAME), true)
   equal(areDiverged(log(500, '1@100'), log(900), SAME), true)
   equal(areDiverged(log(900), log(500), SAME), false)

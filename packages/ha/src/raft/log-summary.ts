@@ -128,8 +128,8 @@ export function areDiverged(a: LogSummary, b: LogSummary, { atEnd, atFork }: Agr
 }
 
 /**
- * Whether neither broker can lead, as with a restored backup beside an older copy of a member. The longer log has messages
- * that must not be cut off, but its broker gets no vote from the other one, which has a later term.
+ * Whether neither broker can be elected, as with a restored backup and an older copy of a member. The longer log has
+ * messages that must not be truncated, but the other broker has a later term and so does not vote for it.
  */
 function blocksElection(longer: LogSummary, shorter: LogSummary): boolean {
   return longer.kept > shorter.end && lastTermOf(shorter.terms) > lastTermOf(longer.terms)

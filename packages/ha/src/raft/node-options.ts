@@ -61,7 +61,7 @@ export interface RaftNodeDeps {
   readonly reseed: (isApart: boolean) => void
   /** The node cannot keep its promises to the group any more: the broker must exit. */
   readonly failed: (error: ApogeeError) => void
-  /** On a follower: why it leaves the leadership to others, as long as another node leads or can be elected; or null. */
+  /** On a follower: why it declines leadership while another node leads or can be elected; otherwise null. */
   readonly defers: () => string | null
   /** On the leader: another node takes over next, and gets what is appended in this call. False postpones that. */
   readonly beforeTransfer: () => boolean

@@ -214,7 +214,7 @@ export class RaftNode implements NodeHost {
     return this.core.commit
   }
 
-  /** On the leader: how long written records have waited without any progress of the commit. */
+  /** On the leader: how long written records have waited without the commit offset advancing. */
   get commitStuckMs(): number {
     return this.roles.stuckMs(this.nowMs)
   }
@@ -572,7 +572,7 @@ export class RaftNode implements NodeHost {
   private armTimer(): void {
     // During a truncation or a save, everything that is due waits; loopPaused() calls armTimer() again afterwards.
     if (this.loop.isStopped || this.loop.isWaiting) return
-    // The leader of a group of one sends no heartbeats, but must come to accept its tables.
+    // The leader of a single-member group sends no heartbeats, but needs a tick to accept its damaged tables.
     const latestMs = this.tables.isDamaged ? this.nowMs + 1000 : Infinity
     this.timer.arm(Math.min(this.core.nextDeadlineMs, latestMs))
   }

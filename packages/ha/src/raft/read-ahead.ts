@@ -45,7 +45,7 @@ export class ReadAhead {
   /** Returns how many bytes at `offset` a frame can have. Drops the chunks that are of no use for that offset. */
   available(offset: number): number {
     const { chunks, host } = this
-    // The follower may have rejected damaged bytes, which a new read can find repaired or replaced by a hole.
+    // The follower may have rejected damaged bytes, which may since have been repaired or replaced by a hole.
     const isResend = offset < this.sentEnd
     if (isResend) this.sentEnd = -1
     for (let first = chunks[0]; first !== undefined; first = chunks[0]) {

@@ -218,8 +218,8 @@ export function leaveRaftGroup(folder: string, disk: Disk, end: number): void {
 }
 
 /**
- * Removes the state of a store that founds a new group or joins it. The members remember different parts of the old group,
- * or nothing, so its terms could rank another log above the founder's. Throws a DiskError.
+ * Removes the state of a store that creates or joins a new group. The members remember different parts of the old group, or
+ * nothing, so the old terms could rank another log above the founding member's. Throws a DiskError.
  */
 export function forgetRaftGroup(folder: string, disk: Disk): void {
   const paths = [statePath(folder, 0), statePath(folder, 1), mirrorPath(folder)]

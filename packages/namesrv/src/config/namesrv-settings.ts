@@ -2,7 +2,7 @@ import { ApogeeError, type Decoded, isMalformed, Malformed } from '@apogee/base'
 import { type ConfigKey, type ConfigValue, parseValue, shownValue } from '@apogee/remoting'
 import { type NamesrvConfig, namesrvConfigDefaults, namesrvConfigTable } from './namesrv-keys.ts'
 
-/** On Windows, it begins with a drive or a server. */
+/** On Windows, an absolute path begins with a drive letter or a server name. */
 const ABSOLUTE_PATH = /^(?:\/|[a-z]:[\\/]|\\\\)/i
 
 /**

@@ -40,7 +40,7 @@ export interface NamesrvServices {
   upMs(): number
   /** The paths of the edited files that the NameServer has replaced and kept. */
   rejectedTables(): string[]
-  /** Called before a lookup of a topic without a route is answered. The answer waits for the promise, if there is one. */
+  /** Called before responding to a lookup of a topic that has no route. The response waits for a returned promise. */
   readonly onMissingRoute?: ((topic: string) => Promise<void> | null) | undefined
   readonly clock: Clock
   readonly log: Logger

@@ -16,9 +16,9 @@ export interface HaStoreNote {
   readonly address: string
   /** Whether this side is a master that copies from a slave whose log continues its own. */
   readonly takesBack: boolean
-  /** This side's retention has deleted the log below this offset. Absent if it has deleted nothing, or does not tell. */
+  /** This side's retention has deleted the log below this offset. Absent if nothing was deleted, or if not reported. */
   readonly expiredBelow?: number
-  /** The places at which this side's log continues after a loss: their offset and wall time, and 1 for a fork. */
+  /** The points at which this side's log continues after a loss, each as offset, wall time, and 1 for a fork. */
   readonly losses?: readonly HaLoss[]
 }
 

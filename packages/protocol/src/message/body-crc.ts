@@ -3,7 +3,7 @@ import { WordCache } from '@apogee/base'
 import { type CrcKernel, loadCrcKernel, type RangeCrc } from './crc-kernel.ts'
 
 const POLYNOMIAL = 0xedb88320
-/** 16 tables of 256 entries, for slicing. Table n has the checksum of a byte that n zero bytes follow. */
+/** 16 tables of 256 entries, for slicing-by-16. Table n has the CRC of a byte followed by n zero bytes. */
 export const CRC_TABLES: Int32Array = crcTables()
 /** Four tables of 256 entries. Entry i of table n is x^(8 · i · 256^n) modulo the polynomial. */
 const POWERS: Int32Array = powerTables()
@@ -11,7 +11,7 @@ const cache = new WordCache()
 
 /** For fewer bytes, a call takes longer than computing the checksum here. */
 const CALL_FROM_SIZE = 128
-/** Loading the kernel takes milliseconds, which pay off only in a process that checks many messages. */
+/** Loading the kernel takes milliseconds, which is worthwhile only in a process that checks many messages. */
 const CALLS_BEFORE_KERNEL = 1000
 
 let zlibCalls = 0
@@ -22,7 +22,7 @@ let longCrc: RangeCrc = (buffer, start, end, before) => {
   return crc32(cache.range(buffer, start, end), before >>> 0) | 0
 }
 
-/** Returns the one buffer whose checksums need no copy. Null until the process has computed many, and without SIMD. */
+/** Returns the buffer that is checksummed without a copy. Null until many checksums were computed, and without SIMD. */
 export function crcWorkspace(): Buffer | null {
   return kernel === null ? null : kernel.workspace
 }

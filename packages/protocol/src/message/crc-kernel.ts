@@ -11,7 +11,7 @@ import { type Code, i32, local, loopWhile, moduleOf, v128, when } from './wasm-c
 const DISTANCES = [145, 183, 211, 300]
 const VECTOR_BYTES = 16
 const WORD_BYTES = 4
-/** The longest distance, in whole vectors. */
+/** The longest distance, rounded up to whole vectors. */
 const REACH_BYTES = 304
 const TABLE_BYTES = 256 * 4
 const CHUNK_BYTES = 16 << 10
@@ -115,7 +115,7 @@ function fold(): Code {
     const reaching = DISTANCES.filter((distance) => distance > position)
     return v128.store(i32.const(REST), position, sumAt(position, reaching))
   })
-  // The CRC so far counts like the first four bytes.
+  // The current CRC is XORed into the first four bytes.
   const toggleCrc = i32.store(start, 0, i32.xor(i32.load(start, 0), local.get(CRC)))
   return [
     local.set(START, at),

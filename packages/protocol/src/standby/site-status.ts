@@ -29,13 +29,13 @@ export interface StandbyReport {
 
 export interface SiteProblem {
   readonly code: string
-  /** Includes the next step. A command in it names its NameServers if they are those of the other site. */
+  /** Includes the next step. A command for the other site includes that site's NameServers. */
   readonly message: string
 }
 
 /** The reasons why a site is not ready, besides the problems of its link. */
 export const NotReady = {
-  /** The copy of the log, tables or settings is not current. This passes by itself. */
+  /** The copy of the log, tables or settings is not current. This is transient. */
   BEHIND: 'STANDBY_BEHIND',
   NOT_PROMOTABLE: 'STANDBY_NOT_PROMOTABLE',
   /** The standby has deleted messages that are unconsumed at the primary. */
@@ -45,7 +45,7 @@ export const NotReady = {
   /** Its disk is full or failing, or no NameServer of its site lists it. */
   REJECTS_SENDS: 'STANDBY_REJECTS_SENDS',
   NO_QUORUM: 'STANDBY_NO_QUORUM',
-  /** A Raft member at either site knows nothing of sites, so a switch would not stop it. */
+  /** A Raft member at either site does not support standby sites, so a switch would not stop it. */
   OLD_MEMBER: 'STANDBY_OLD_MEMBER',
 } as const
 
@@ -80,8 +80,8 @@ export interface SiteStatus {
   /** Why a standby does not replicate, or why a master has none. The message includes the next step. */
   readonly problem: SiteProblem | null
   /**
-   * Why the standby site could not take over now without a loss; empty if it is ready. A standby judges itself, and a
-   * master reports its best standby. Absent on the primary's other brokers, and if the standby runs Apogee 0.9.0.
+   * Why the standby site could not take over now without data loss; empty if it is ready. A standby reports on itself, and
+   * a master on its best standby. Absent on the primary's other brokers, and if the standby runs Apogee 0.9.0.
    */
   readonly notReady?: readonly SiteProblem[] | undefined
   /** Whether this standby's role is only in its store, so that it would start as a primary with an empty volume. */
@@ -104,9 +104,9 @@ export const SwitchSiteRequestHeader = {
   switchedAtMs: 'long?',
 } as const
 
-/** Only brokers that report `notReady` or `lacksStandbyOf` know the stages. Apogee 0.9.0 ignores them, and switches. */
+/** Only brokers that report `notReady` or `lacksStandbyOf` support stages. Apogee 0.9.0 ignores them and switches. */
 export const SwitchStage = {
-  /** The standby stops the primary's writes and copies the rest. It then waits for `commit`, and gives up after 25 s. */
+  /** The standby stops the primary's writes and copies the rest of the log. It then waits up to 25 s for `commit`. */
   PREPARE: 'prepare',
   COMMIT: 'commit',
   /** To a standby or its master: the sender will never commit this attempt, so the primary may resume. */

@@ -124,7 +124,7 @@ test('through any sequence of pauses nothing is lost, doubled or put out of orde
   )
 })
 
-test('a connection whose sends are stalled accepts half as many again, which lets a pull behind them through', () => {
+test('a connection whose sends are stalled accepts 50% more requests, so that a pull queued after them is served', () => {
   const { send, parked } = parking()
   const { net, clock } = serve([send, hotHandler(PULL, 'pull', KIB, () => {})], limits)
   const socket = net.open()

@@ -59,7 +59,7 @@ export function openLocalOffsets(
   return store
 }
 
-/** Keeps groups and instances apart whose names differ only in case. Throws RMQ_OFFSET_STORE. */
+/** Separates groups and instances whose names differ only in case. Throws RMQ_OFFSET_STORE. */
 function placeOf(disk: Disk, root: string, folder: string): string {
   let path = root
   try {
