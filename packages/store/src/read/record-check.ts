@@ -61,24 +61,11 @@ export class RecordCheck {
     if (!this.isOfUnit(buffer, at, size, physicalOffset, queueOffset)) return false
     const { checked, view } = this
     const end = at + size
-    if (checked.has(physicalOffset) && trailerHolds(buffer, at, end)) return true
+    const isWhole = checked.has(physicalOffset) && trailerHolds(buffer, at, end)
+    if (isWhole) return true
     const bodySizeAt = at + bodySizeOffset(readInt32(buffer, at + RECORD_SYS_FLAG))
     if (!isReadable(buffer, at, bodySizeAt)) return false
     return inspectRecord(buffer, at, end, view) === RECORD_OK && checked.holds(view, buffer)
-  }
-
-  /** Like `holds`, for a record in the checked ranges that must have a matching trailer. */
-  isWhole(
-    buffer: Uint8Array,
-    at: number,
-    size: number,
-    physicalOffset: number,
-    queueOffset: number,
-  ): boolean {
-    return (
-      this.isOfUnit(buffer, at, size, physicalOffset, queueOffset) &&
-      trailerHolds(buffer, at, at + size)
-    )
   }
 
   private isOfUnit(

@@ -40,7 +40,7 @@ export class StagedRecords {
         at + size <= workspace.length &&
         checked.requiresTrailer(offset, size) &&
         chosen.copy(offset, size, workspace, at) &&
-        check.isWhole(workspace, at, size, offset, chosen.queueOffsetOf(i))
+        check.holds(workspace, at, size, offset, chosen.queueOffsetOf(i))
       if (!isIntact) return false
       dropTrailer(workspace, at)
       at += size - TRAILER_SIZE
