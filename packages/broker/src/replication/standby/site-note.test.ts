@@ -108,9 +108,9 @@ test('any other broker that has missed both switches adopts the latest one', () 
     deepEqual([changed!.epoch, changed!.role], [12, role])
 })
 
-test("a restored primary takes the epoch before its standby's", () => {
+test('a restored primary adopts the latest switch from its standby', () => {
   deepEqual(change({}, { ...SWITCH_BACK, role: 'standby' }, false), {
-    epoch: 9,
+    ...SWITCH_BACK,
     otherSites: ['b:9876'],
   })
 })
