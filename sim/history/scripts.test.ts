@@ -365,3 +365,12 @@ describe('a master rewinds its groups when an unknown slave provides a lost mess
     'consume',
   ])
 })
+
+describe('an offset table from before a deletion is not taken for a hand-written one', () => {
+  history(
+    'masters+standby',
+    'aged',
+    ['delete apogee.tables of a0', 'put back the older config/consumerOffset.json of a0'],
+    { seed: 23499, keepsMaster: false },
+  )
+})

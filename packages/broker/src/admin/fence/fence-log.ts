@@ -190,6 +190,8 @@ export class FenceLog implements QueueWatcher {
     const { offsets } = this.deps
     // The entry must exist even at offsetsMax. Without it, each start would repeat all resets.
     if (this.progress < 0) offsets.merge([{ topic: TOPIC, group: REVIVE_GROUP, offsets: [[0, 0]] }])
+    // A table from before the first fence lacks the entry. Its lower version tells it from a hand-written one.
+    offsets.dataVersion.next()
     offsets.commitOffset(REVIVE_GROUP, TOPIC, 0, progress)
   }
 
