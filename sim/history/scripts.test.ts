@@ -374,3 +374,12 @@ describe('an offset table from before a deletion is not taken for a hand-written
     { seed: 23499, keepsMaster: false },
   )
 })
+
+describe('consumers are rewound when a leader reuses the offsets of lost messages', () => {
+  history(
+    'raft',
+    'degraded',
+    ['send', 'kill a0', 'put back the older commitlog of a0', 'delete commitlog of a2'],
+    { seed: 23168, keepsMaster: false },
+  )
+})

@@ -108,7 +108,9 @@ export class RaftRecords {
   ): void {
     const { core, raftLog } = this.deps
     // The commit of this record ends the members' doubt, so a later leader could not tell that there was a loss.
-    const loss = hasAcceptedLoss || mayLackCommits(core) ? { lossAtMs: wallMs } : {}
+    // A leader that lacks records may not know their queue offsets, and then uses them again.
+    const hasLoss = hasAcceptedLoss || mayLackCommits(core) || raftLog.lacksRecords
+    const loss = hasLoss ? { lossAtMs: wallMs } : {}
     const about = JSON.stringify({ term, leader, voters: core.members.voters, ...loss })
     if (raftLog.append(Buffer.from(`term\n${about}`))) return
     core.setFit(false, nowMs, 'the commit log of this member is not writable')

@@ -12,7 +12,7 @@ import {
 /**
  * Replicates the log breaks of a Raft group, so that every member can check positions: see PositionGuard.
  *
- *     term             from the Raft node; with `lossAtMs`, a majority of the stores was lost, and the record is a break
+ *     term             from the Raft node; with `lossAtMs`, committed messages may be lost, and the record is a break
  *     breaks           the leader's breaks, in the form of logBreaks.json
  *     breaks-passed    readers that were at a valid position after a break, and that the next leader must not rewind
  */
