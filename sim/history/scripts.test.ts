@@ -383,3 +383,12 @@ describe('consumers are rewound when a leader reuses the offsets of lost message
     { seed: 23168, keepsMaster: false },
   )
 })
+
+describe("a master's older offset table does not revive the offsets of a recreated topic", () => {
+  history(
+    'async+standby',
+    'aged',
+    ['kill site a', 'put back the older config/consumerOffset.json of a0', 'start a1'],
+    { seed: 23789 },
+  )
+})

@@ -15,8 +15,9 @@ type Owners = Pick<MetadataOwners, 'deleted' | 'deletedGroups' | 'offsets'> & {
 export function dropRevivedOffsets(
   { deleted, deletedGroups, log, offsets, repairs }: Owners,
   ofReplica: ReadonlyMap<string, ReadonlyMap<number, number>>,
+  isSuspect: boolean = repairs.has('consumerOffset'),
 ): void {
-  if (!repairs.has('consumerOffset')) return
+  if (!isSuspect) return
   // A table with all of the replica's deletions cannot revive deleted offsets. The replica may just have been down.
   if (appliedFences(offsets) >= Math.max(0, appliedFencesIn(ofReplica))) return
   const revived = [...offsets.all()].flatMap(({ group, offsets: own, topic }) => {

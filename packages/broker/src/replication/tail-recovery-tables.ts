@@ -173,7 +173,9 @@ async function mergeOffsets(
   const lead = appliedFences(offsets) - appliedFencesIn(offsetTable)
   if (lead > 0) return
   const isLater = lead === 0 && dataVersion !== null && isNewer(offsets.dataVersion, dataVersion)
-  if (!isLater) dropRevivedOffsets(owners, offsetTable)
+  // The merge takes over the slave's count of fences, so the start does not repeat the deletions that this table lacks.
+  const isSuspect = repairs.has('consumerOffset') || !offsets.isHandWritten
+  if (!isLater) dropRevivedOffsets(owners, offsetTable, isSuspect)
   // An older version of the table may miss a later commit that lowered an offset.
   const isDamaged = repairs.has('consumerOffset') && !isLater
   const higher = entries.flatMap(({ group, offsets: theirs, topic }) => {
