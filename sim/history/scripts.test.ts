@@ -392,3 +392,16 @@ describe("a master's older offset table does not revive the offsets of a recreat
     { seed: 23789 },
   )
 })
+
+describe('repaired records behind a lost one are added to their queue', () => {
+  history(
+    'raft',
+    'aged',
+    [
+      'check the store of a1',
+      'delete apogee.checkpoint of a0',
+      'put back the older commitlog of a0',
+    ],
+    { seed: 24056 },
+  )
+})

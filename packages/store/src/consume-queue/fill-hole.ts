@@ -4,6 +4,7 @@ import { isRebuilding } from './block-check.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import { extendBack } from './extend-back.ts'
 import { FILLER_SIZE, UNIT_SIZE } from './layout.ts'
+import { bridge } from './queue-recovery.ts'
 import { sumOf } from './queue-sums.ts'
 
 /**
@@ -16,13 +17,18 @@ export function fillHole(
   { physicalOffset, size, tagsCode }: { physicalOffset: number; size: number; tagsCode: number },
 ): void {
   const { context } = queue
+  const isAsOpened = queue.openedEnd === queue.end
+  // The records between the end of the queue and this one are still damaged, or lost.
+  const gap = queueOffset - queue.end
+  const hasUnits = queue.minOffset() < queue.end && queue.lastPosition < physicalOffset
+  if (gap > 0 && gap <= context.options.holeUnitsMax && hasUnits)
+    bridge(queue, queueOffset, physicalOffset)
   // The record was the last one of its queue, so there is no filler. If it was the only one that retention has left, a
   // rebuilt queue does not know its end.
   const isLast =
     queueOffset === queue.end ||
     (queueOffset > queue.end && queue.nextOffset === 0 && context.logMin > 0)
   if (isLast) {
-    const isAsOpened = queue.openedEnd === queue.end
     queue.put(queueOffset, physicalOffset, size, tagsCode)
     // The record is not new, so saved consumer offsets may count it.
     if (isAsOpened) queue.openedEnd = queue.end
