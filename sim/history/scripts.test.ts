@@ -405,3 +405,12 @@ describe('repaired records behind a lost one are added to their queue', () => {
     { seed: 24056 },
   )
 })
+
+describe('consumers are rewound when returned log files begin with a damaged record', () => {
+  history(
+    'masters',
+    'aged',
+    ['flip a bit in the first message of a1', 'unmount the log of a1', 'consume'],
+    { seed: 24758, keepsMaster: false },
+  )
+})

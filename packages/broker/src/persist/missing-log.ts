@@ -11,6 +11,8 @@ import { type MessageStore, readWhole, type StoreDeps } from '@apogee/store'
 const TABLES = ['consumerOffset', 'delayOffset', 'timerProgress'] as const
 /** The newest ranges are kept. */
 const RANGES_MAX = 256
+/** A range that has returned can begin with damaged records. */
+const DAMAGE_SKIPS_MAX = 8
 
 export interface LogRange {
   readonly from: number
@@ -111,14 +113,9 @@ export class MissingLog {
   ): Promise<void> {
     this.hasReturned = false
     for (const range of this.ranges) {
-      const from = Math.max(range.from, store.minPhysicalOffset)
-      const isMissing = store.damageReport.open.some(
-        (one) => one.kind !== 'queue' && (one.from ?? 0) <= from && from < (one.to ?? 0),
-      )
-      if (from >= range.to || isMissing) continue
       try {
-        const piece = await store.readPiece(from, range.to)
-        if (piece.from !== from || piece.bytes.length === 0) continue
+        const from = await firstRecordIn(store, range)
+        if (from === null) continue
         const broadcasts = [...this.broadcasts.values()]
         await rewind({ from, to: range.to }, { ...this.read().tables, broadcasts })
         const rest = range.from < from ? [{ from: range.from, to: from }] : []
@@ -179,4 +176,18 @@ export class MissingLog {
       'The progress from before the loss of commit log files could not be saved or restored; if the files return, skipped messages stay skipped',
     )
   }
+}
+
+/** Resolves to the offset of the first intact record in the range. Rejects with a DiskError. */
+async function firstRecordIn(store: MessageStore, range: LogRange): Promise<number | null> {
+  let from = Math.max(range.from, store.minPhysicalOffset)
+  for (let skips = 0; from < range.to && skips <= DAMAGE_SKIPS_MAX; skips++) {
+    const damage = store.damageReport.open.find(
+      (one) => one.kind !== 'queue' && (one.from ?? 0) <= from && from < (one.to ?? 0),
+    )
+    const piece = damage === undefined ? await store.readPiece(from, range.to) : null
+    if (piece !== null && piece.bytes.length > 0) return from
+    from = damage?.to ?? piece!.from
+  }
+  return null
 }
