@@ -18,6 +18,7 @@ import { defectsOf, notReadyOf } from './readiness.ts'
 import type { SiteDeps } from './site-deps.ts'
 import type { SiteNote } from './site-note.ts'
 import type { SitePeer, SitePeers } from './site-peers.ts'
+import { sharedEndOf } from './site-state.ts'
 import { markIn, type SwitchMark } from './write-stop.ts'
 
 /** Interval for the users, settings and order configurations, which are not in the log. */
@@ -65,9 +66,8 @@ export class Standby {
   /** The end of the log, without a former primary's own messages. */
   get commonEnd(): number {
     const { siteFile, store } = this.deps
-    const { ownFrom } = siteFile.state
     const { appended } = store.replication
-    return ownFrom < 0 || this.hasFollowed ? appended : Math.min(ownFrom, appended)
+    return this.hasFollowed ? appended : sharedEndOf(siteFile.state, appended)
   }
 
   /** The offset below which a disaster would lose nothing. */
