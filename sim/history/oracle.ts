@@ -2,6 +2,7 @@
 import { Breach } from '@apogee/base/testing/breach'
 import type { Consumer } from './applications.ts'
 import { isExempt, type Violation } from './exemptions.ts'
+import { TOPICS } from './ledger.ts'
 import type { Scene } from './scene.ts'
 import type { Server } from './server.ts'
 import { ROOT } from './volume.ts'
@@ -120,7 +121,35 @@ export class Oracle {
         lacking,
         replica.name,
       )
+      this.checkQueues(replica, master)
     }
+  }
+
+  /** Rule 3: after a failover, the replica would serve the messages of its log at the master's queue offsets. */
+  private checkQueues(replica: Server, master: Server): void {
+    const [own, masters] = [replica.services?.store, master.services?.store]
+    if (own === undefined || masters === undefined) return
+    const places = replica.volume.messagesIn(replica.volume.logFiles)
+    const names = new Map(
+      places.map(({ name, path, position }) => [Number(path.slice(-20)) + position, name]),
+    )
+    const unqueued: { name: string }[] = []
+    for (const topic of TOPICS) {
+      // A filler can have the position of a later record, whose entry then replaces it here.
+      const offsets = new Map<number, number>()
+      for (let offset = masters.minOffset(topic, 0); offset < masters.maxOffset(topic, 0); offset++)
+        offsets.set(masters.positionOf(topic, 0, offset), offset)
+      for (const [position, offset] of offsets) {
+        const name = names.get(position)
+        if (name !== undefined && own.positionOf(topic, 0, offset) !== position)
+          unqueued.push({ name })
+      }
+    }
+    this.demandNone(
+      { rule: 'truth', text: "a replica's queue lacks messages" },
+      unqueued,
+      replica.name,
+    )
   }
 
   /** Rule 2: a consumer skips no served message, and loses no committed offset. */

@@ -165,6 +165,13 @@ function prepareAsMaster(
   const mayBeKnown = queue.lastPosition === -1 || queue.lastPosition >= physicalOffset
   if (mayBeKnown && queue.unitNow(queueOffset) && context.unit.physicalOffset === physicalOffset)
     return false
+  if (endsWithLost(queue, queueOffset)) {
+    if (isBeingWritten(queue))
+      throw new ApogeeError('CONSUME_QUEUE_BUSY', 'a queue that is truncated is being written')
+    truncateQueue(queue, queueOffset)
+    context.truncated.delete(queue)
+    return true
+  }
   if (isOffsetReused(queue, queueOffset, physicalOffset)) return false
   const hole = queueOffset - queue.end
   const isEmpty = queue.minOffset() === queue.end && !beginsAtZero(queue)
@@ -174,6 +181,15 @@ function prepareAsMaster(
   }
   beginAnew(queue, queueOffset)
   return true
+}
+
+/** Whether the records of all units from `queueOffset` on are lost. A master that never had them uses their offsets again. */
+function endsWithLost(queue: ConsumeQueue, queueOffset: number): boolean {
+  const { context } = queue
+  if (queueOffset === 0 || !queue.unitNow(queueOffset)) return false
+  const first = context.unit.physicalOffset
+  if (!queue.unitNow(queue.end - 1)) return false
+  return context.repairs?.lacksLog(first, context.unit.physicalOffset + 1) === true
 }
 
 /** Whether the flush under way would create the files of the queue again after a removal, or may be creating the first. */

@@ -24,6 +24,7 @@ export interface QueueRepairsDeps extends Omit<BlockSources, 'scan' | 'isStopped
   damage: DamageReport
   newScan: () => LogScan
   awaitsLog: (below: number) => boolean
+  lacksLog: (from: number, to: number) => boolean
   /** Asks the replicas for a damaged log range. Resolves to false while one of them may still provide it. */
   repairLog: (from: number, to: number) => Promise<boolean>
 }
@@ -69,6 +70,10 @@ export class QueueRepairs {
 
   awaitsLog(below: number): boolean {
     return this.deps.awaitsLog(below)
+  }
+
+  lacksLog(from: number, to: number): boolean {
+    return this.deps.lacksLog(from, to)
   }
 
   async stop(): Promise<void> {

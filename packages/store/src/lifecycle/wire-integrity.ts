@@ -31,7 +31,8 @@ export function wireIntegrity(
     return !repairs.awaitRepair(from, to)
   }
   const awaitsLog = (below: number): boolean => repairs.isOpen && repairs.awaitRepair(0, below)
-  const queueRepairs = new QueueRepairs({ ...common, logEnd: end, newScan, awaitsLog, repairLog })
+  const ofLog = { awaitsLog, lacksLog: repairs.lacksAll.bind(repairs), repairLog }
+  const queueRepairs = new QueueRepairs({ ...common, ...ofLog, logEnd: end, newScan })
   queues.repairWith(queueRepairs)
   const audit = new UnitAudit(common)
   const scan = new LogScan({ files, holds: checked.learn, turns: { reads, owner: ReadFor.scrub } })
