@@ -263,8 +263,13 @@ export class IndexService {
     return () => {
       this.isHeld = false
       for (const path of this.discarded) this.removals.pending.add(path)
-      return new Promise((resolve) => this.removals.run(resolve))
+      return new Promise<void>((resolve) => this.removals.run(resolve)).then(this.forgetRemoved)
     }
+  }
+
+  /** A store that closes before `resume` must not list these files, or its next start reports them as missing. */
+  private readonly forgetRemoved = (): void => {
+    this.discarded = this.discarded.filter((path) => this.removals.pending.has(path))
   }
 
   /**
@@ -298,7 +303,7 @@ export class IndexService {
    */
   resume(): boolean {
     if (this.isOff || this.isHeld || this.pendingBytes >= this.options.pendingBytesMax) return false
-    this.discarded = this.discarded.filter((path) => this.removals.pending.has(path))
+    this.forgetRemoved()
     if (this.discarded.length > 0) {
       this.removals.run()
       return false

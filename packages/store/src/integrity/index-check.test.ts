@@ -163,10 +163,11 @@ for (const restarts of [false, true]) {
     })
     await it.runFor(12_000)
     it.store.repairFrom((at) => Promise.resolve(at === offset ? record : null))
-    await it.runFor(1500)
+    for (let ms = 0; ms < 1500 && it.store.lacksRecords; ms += 10) await it.runFor(10)
     if (restarts) {
       await it.close()
       it = reopened(it)
+      deepEqual(it.events('index_file_dropped'), [], 'the discarded files are not missed')
     }
     await it.runFor(12_000)
     deepEqual(await keysNotFound(it), [])
