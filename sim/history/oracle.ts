@@ -135,14 +135,15 @@ export class Oracle {
     )
     const unqueued: { name: string }[] = []
     for (const topic of TOPICS) {
-      // A filler can have the position of a later record, whose entry then replaces it here.
-      const offsets = new Map<number, number>()
-      for (let offset = masters.minOffset(topic, 0); offset < masters.maxOffset(topic, 0); offset++)
-        offsets.set(masters.positionOf(topic, 0, offset), offset)
-      for (const [position, offset] of offsets) {
+      const min = masters.minOffset(topic, 0)
+      const offsets = Array.from({ length: masters.maxOffset(topic, 0) - min }, (_, i) => min + i)
+      // The entry of a lost message can have the position of another record.
+      for (const [position, all] of Map.groupBy(offsets, (one) =>
+        masters.positionOf(topic, 0, one),
+      )) {
         const name = names.get(position)
-        if (name !== undefined && own.positionOf(topic, 0, offset) !== position)
-          unqueued.push({ name })
+        const isQueued = all.some((offset) => own.positionOf(topic, 0, offset) === position)
+        if (name !== undefined && !isQueued) unqueued.push({ name })
       }
     }
     this.demandNone(

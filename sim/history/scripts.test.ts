@@ -414,3 +414,17 @@ describe('consumers are rewound when returned log files begin with a damaged rec
     { seed: 24758, keepsMaster: false },
   )
 })
+
+describe('records that a repair copies from a diverged log are served', () => {
+  history(
+    'async',
+    'promoted',
+    [
+      'roll a1 back to its snapshot',
+      'send',
+      'put back the older config of a1',
+      'put back the older commitlog of a1',
+    ],
+    { seed: 24964 },
+  )
+})

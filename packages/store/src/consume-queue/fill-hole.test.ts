@@ -21,7 +21,7 @@ function openReplica(world: World): ConsumeQueues {
 
 function repair(queues: ConsumeQueues, first: number, index: number): void {
   const unit = { physicalOffset: positionOf(index), size: 100, tagsCode: 0 }
-  fillHole(queues.queue('T', 0), first + index, unit)
+  fillHole(queues.queue('T', 0), first + index, { ...unit, damagedFrom: 0, damagedTo: 0 })
 }
 
 const BEFORE_REPAIR = {

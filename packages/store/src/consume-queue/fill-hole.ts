@@ -7,15 +7,21 @@ import { FILLER_SIZE, UNIT_SIZE } from './layout.ts'
 import { bridge } from './queue-recovery.ts'
 import { sumOf } from './queue-sums.ts'
 
+interface RepairedRecord {
+  readonly physicalOffset: number
+  readonly size: number
+  readonly tagsCode: number
+  /** The range of the log that is being repaired. */
+  readonly damagedFrom: number
+  readonly damagedTo: number
+}
+
 /**
  * Adds the unit of a repaired record. The record was damaged during recovery, which put a filler in its place, or
  * started the queue after it. Throws a DiskError or CONSUME_QUEUE_BUSY.
  */
-export function fillHole(
-  queue: ConsumeQueue,
-  queueOffset: number,
-  { physicalOffset, size, tagsCode }: { physicalOffset: number; size: number; tagsCode: number },
-): void {
+export function fillHole(queue: ConsumeQueue, queueOffset: number, record: RepairedRecord): void {
+  const { physicalOffset, size, tagsCode } = record
   const { context } = queue
   const isAsOpened = queue.openedEnd === queue.end
   // The records between the end of the queue and this one are still damaged, or lost.
@@ -38,10 +44,10 @@ export function fillHole(
   if (missing > 0 && missing <= context.options.holeUnitsMax && physicalOffset >= context.logMin) {
     extendBack(queue, queueOffset, physicalOffset)
   }
-  if (!isFiller(queue, queueOffset)) return
+  if (!isReplaced(queue, queueOffset, record)) return
   const bytes = Buffer.alloc(UNIT_SIZE)
   writeInt64(bytes, 0, context.unit.physicalOffset)
-  writeInt32(bytes, 8, FILLER_SIZE)
+  writeInt32(bytes, 8, context.unit.size)
   writeInt64(bytes, 12, context.unit.tagsCode)
   const fillerSum = sumOf(bytes, 0, queueOffset, queueOffset + 1)
   writeInt64(bytes, 0, physicalOffset)
@@ -60,10 +66,18 @@ export function fillHole(
   sums.lowerPlaces(context.sums, queueOffset, physicalOffset)
 }
 
-/** Reads the unit into `context.unit`. A damaged block has no filler: its rebuild finds the repaired record. */
-function isFiller(queue: ConsumeQueue, queueOffset: number): boolean {
+/**
+ * Reads the unit into `context.unit`, and returns whether the repaired record replaces it: it is a filler, or describes
+ * another record in the damaged range, which a diverged log's have replaced. A damaged block is rebuilt instead.
+ */
+function isReplaced(queue: ConsumeQueue, queueOffset: number, record: RepairedRecord): boolean {
+  const { unit } = queue.context
+  const { damagedFrom, damagedTo, physicalOffset, size } = record
   try {
-    return queue.unitNow(queueOffset) && queue.context.unit.size === FILLER_SIZE
+    if (!queue.unitNow(queueOffset)) return false
+    const isDamaged = damagedFrom <= unit.physicalOffset && unit.physicalOffset < damagedTo
+    const differs = unit.physicalOffset !== physicalOffset || unit.size !== size
+    return unit.size === FILLER_SIZE || (isDamaged && differs)
   } catch (error) {
     if (isRebuilding(error)) return false
     throw error

@@ -83,20 +83,26 @@ export class RecordDispatcher {
   }
 
   /**
-   * Dispatches a repaired record: its unit replaces the filler in its queue, if recovery `mayHaveSkipped` it. The index may
-   * have skipped it in any case.
+   * Dispatches a repaired record: its unit replaces the filler in its queue, if it lies in a range that recovery may have
+   * `skipped`. The index may have skipped it in any case.
    */
-  dispatchRepaired(buffer: Buffer, view: RecordView, mayHaveSkipped: boolean): void {
+  dispatchRepaired(
+    buffer: Buffer,
+    view: RecordView,
+    skipped: { from: number; to: number } | null,
+  ): void {
     const { spans } = this
     scanProperties(buffer, view.propertiesStart, view.propertiesEnd, spans)
-    if (mayHaveSkipped && hasQueue(view.sysFlag)) {
+    if (skipped !== null && hasQueue(view.sysFlag)) {
       const { physicalOffset, queueOffset, totalSize: size } = view
       const topic = this.names.at(buffer, view.topicStart, view.topicEnd)
       const isDeleted = physicalOffset < (this.deletedEnd?.(topic) ?? 0)
       const queue = isDeleted ? null : this.queueOf(buffer, view)
       const tagsCode = queue === null ? 0 : this.codeOf(queue.topic, buffer, view)
-      if (queue !== null) fillHole(queue, queueOffset, { physicalOffset, size, tagsCode })
-    } else if (mayHaveSkipped && this.control !== null)
+      const damaged = { damagedFrom: skipped.from, damagedTo: skipped.to }
+      if (queue !== null)
+        fillHole(queue, queueOffset, { physicalOffset, size, tagsCode, ...damaged })
+    } else if (skipped !== null && this.control !== null)
       this.notifyControl(this.control, buffer, view, true)
     const hasKeys = spans.has(PropertySlot.UNIQ_KEY) || spans.has(PropertySlot.KEYS)
     if (hasKeys && (view.sysFlag & TRANSACTION_MASK) !== TRANSACTION_ROLLBACK) {

@@ -204,7 +204,7 @@ export class RangeRepair {
       const chunk = tail.holding(offset)
       chunk?.buffer.set(record.subarray(0, chunk.end - offset), offset - chunk.start)
       inspectRecord(record, 0, record.length, view)
-      dispatcher.dispatchRepaired(record, view, isConfirmed(this.range))
+      dispatcher.dispatchRepaired(record, view, isConfirmed(this.range) ? this.range : null)
       offset += record.length
     }
     if (unlogged.records === 0) unlogged.offset = at

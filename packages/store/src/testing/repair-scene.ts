@@ -58,8 +58,8 @@ export class RepairScene {
       reader: { forgetRange: () => {} },
       queues: { topicNames: () => ({ all: [] }) },
       dispatcher: {
-        dispatchRepaired: (_: Buffer, view: { physicalOffset: number }, isMissing: boolean) => {
-          if (isMissing) this.dispatched.push(view.physicalOffset)
+        dispatchRepaired: (_: Buffer, view: { physicalOffset: number }, skipped: object | null) => {
+          if (skipped !== null) this.dispatched.push(view.physicalOffset)
         },
       },
       newScan: () => new LogScan({ files, holds: recordCrcHolds, turns: null }),
