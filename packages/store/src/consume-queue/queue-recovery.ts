@@ -183,7 +183,7 @@ function prepareAsMaster(
   return true
 }
 
-/** Whether the records of all units from `queueOffset` on are lost. A master that never had them uses their offsets again. */
+/** Whether the records of all units from `queueOffset` on are lost. A master that never had them reuses the offsets. */
 function endsWithLost(queue: ConsumeQueue, queueOffset: number): boolean {
   const { context } = queue
   if (queueOffset === 0 || !queue.unitNow(queueOffset)) return false
