@@ -428,3 +428,10 @@ describe('records that a repair copies from a diverged log are served', () => {
     { seed: 24964 },
   )
 })
+
+describe('a group that skips a message before its range counts as lost is rewound', () => {
+  history('async', 'degraded', [
+    'delete config of a0',
+    'misdirect a write to the middle message of a0',
+  ])
+})

@@ -59,6 +59,8 @@ export class RepairQueue {
   isStopped = false
   readonly deps: RepairQueueDeps
   private readonly ranges: RangeTable
+  /** Spans the ranges that readers may have skipped. */
+  private skipped = { from: Number.POSITIVE_INFINITY, to: 0 }
   /** The repairs that readers wait for, and those that they may still start until `untilMs`, by the record's offset. */
   private readonly awaited = new Map<number, Promise<void>>()
   private readonly budgets = new Map<number, { left: number; untilMs: number }>()
@@ -239,7 +241,7 @@ export class RepairQueue {
 
   private async announce(damage: LogDamage, read: FailedRead | undefined): Promise<void> {
     const { file, from, to } = damage
-    this.deps.beforeLoss?.([{ from, to }], true)
+    this.beforeSkip(damage)
     this.deps.log.error(
       { event: 'log_range_lost', file, from, to },
       'No intact copy of a damaged range of the commit log is available; consumers skip its messages',
@@ -315,9 +317,19 @@ export class RepairQueue {
   private skip(record: DamagedRange): void {
     const [range] = this.ranges.overlapping(record.from, record.to)
     if (range === undefined || range.state === 'lost' || range.state === 'skipped') return
-    if (range.read !== undefined) this.giveUp(range.from, range.to)
+    if (range.read !== undefined) return this.giveUp(range.from, range.to)
     // The rest of a larger range may still be repaired.
-    else void nameLostMessages(this.deps, this.ranges.damageOf(record), record.read?.message)
+    this.beforeSkip(range)
+    void nameLostMessages(this.deps, this.ranges.damageOf(record), record.read?.message)
+  }
+
+  private beforeSkip({ from, to }: { from: number; to: number }): void {
+    this.skipped = { from: Math.min(from, this.skipped.from), to: Math.max(to, this.skipped.to) }
+    this.deps.beforeLoss?.([{ from, to }], true)
+  }
+
+  private mayBeSkipped({ from, to }: DamagedRange): boolean {
+    return from < this.skipped.to && this.skipped.from < to
   }
 
   /** Does not postpone an attempt that is about to begin. */
@@ -355,7 +367,7 @@ export class RepairQueue {
       if (isAwaited || !this.mayAsk(source, range.to)) continue
       const { repairedBytes } = this
       const outcome = await this.attempt(range, source)
-      hasReturned ||= range.state === 'lost' && this.repairedBytes > repairedBytes
+      hasReturned ||= this.repairedBytes > repairedBytes && this.mayBeSkipped(range)
       if (outcome === 'no_copy') this.ranges.markLost(range.from, range.to)
     }
     this.isRepairing = false
