@@ -435,3 +435,7 @@ describe('a group that skips a message before its range counts as lost is rewoun
     'misdirect a write to the middle message of a0',
   ])
 })
+
+describe('a slave reuses the queue offset of a record that a repair has replaced', () => {
+  history('async', 'promoted', ['delete the middle log file of a0', 'roll a1 back to its snapshot'])
+})

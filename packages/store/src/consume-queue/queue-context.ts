@@ -89,8 +89,8 @@ export interface Repairs<Queue> {
   repair(queue: Queue, start: number, isSuspect?: boolean): Promise<boolean>
   /** Whether a replica may still provide damaged records below this log offset. */
   awaitsLog(below: number): boolean
-  /** Whether all of [from, to) is damaged. */
-  lacksLog(from: number, to: number): boolean
+  /** Whether the log is damaged at this offset. */
+  isDamaged(offset: number): boolean
 }
 
 const TICK_MS = 100

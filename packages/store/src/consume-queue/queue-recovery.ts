@@ -185,11 +185,16 @@ function prepareAsMaster(
 
 /** Whether the records of all units from `queueOffset` on are lost. A master that never had them reuses the offsets. */
 function endsWithLost(queue: ConsumeQueue, queueOffset: number): boolean {
-  const { context } = queue
-  if (queueOffset === 0 || !queue.unitNow(queueOffset)) return false
-  const first = context.unit.physicalOffset
-  if (!queue.unitNow(queue.end - 1)) return false
-  return context.repairs?.lacksLog(first, context.unit.physicalOffset + 1) === true
+  return queueOffset > 0 && isLost(queue, queueOffset) && isLost(queue, queue.end - 1)
+}
+
+/** Whether the unit's place in the log is damaged, or has another record that a repair has copied from a diverged log. */
+function isLost(queue: ConsumeQueue, queueOffset: number): boolean {
+  const { context, queueId, topic } = queue
+  if (!queue.unitNow(queueOffset)) return false
+  const { physicalOffset, size } = context.unit
+  if (context.repairs?.isDamaged(physicalOffset) === true) return true
+  return context.verify?.(physicalOffset, size, topic, queueId, queueOffset) === false
 }
 
 /** Whether the flush under way would create the files of the queue again after a removal, or may be creating the first. */

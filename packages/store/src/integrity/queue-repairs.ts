@@ -24,7 +24,7 @@ export interface QueueRepairsDeps extends Omit<BlockSources, 'scan' | 'isStopped
   damage: DamageReport
   newScan: () => LogScan
   awaitsLog: (below: number) => boolean
-  lacksLog: (from: number, to: number) => boolean
+  isDamaged: (offset: number) => boolean
   /** Asks the replicas for a damaged log range. Resolves to false while one of them may still provide it. */
   repairLog: (from: number, to: number) => Promise<boolean>
 }
@@ -72,8 +72,8 @@ export class QueueRepairs {
     return this.deps.awaitsLog(below)
   }
 
-  lacksLog(from: number, to: number): boolean {
-    return this.deps.lacksLog(from, to)
+  isDamaged(offset: number): boolean {
+    return this.deps.isDamaged(offset)
   }
 
   async stop(): Promise<void> {

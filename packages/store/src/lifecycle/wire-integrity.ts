@@ -31,7 +31,8 @@ export function wireIntegrity(
     return !repairs.awaitRepair(from, to)
   }
   const awaitsLog = (below: number): boolean => repairs.isOpen && repairs.awaitRepair(0, below)
-  const ofLog = { awaitsLog, lacksLog: repairs.lacksAll.bind(repairs), repairLog }
+  const isDamaged = (offset: number): boolean => repairs.overlaps(offset, offset + 1)
+  const ofLog = { awaitsLog, isDamaged, repairLog }
   const queueRepairs = new QueueRepairs({ ...common, ...ofLog, logEnd: end, newScan })
   queues.repairWith(queueRepairs)
   const audit = new UnitAudit(common)

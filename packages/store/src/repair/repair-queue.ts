@@ -104,11 +104,6 @@ export class RepairQueue {
     return this.ranges.overlapping(from, to).some(isConfirmed)
   }
 
-  /** Whether all of [from, to) is damaged. */
-  lacksAll(from: number, to: number): boolean {
-    return this.ranges.all.some((one) => isConfirmed(one) && one.from <= from && to <= one.to)
-  }
-
   /** Whether a part of [from, to) is damaged, and a replica may still provide it. */
   isPending(from: number, to: number): boolean {
     return (
