@@ -89,6 +89,17 @@ const EXEMPTIONS: readonly Exemption[] = [
       brokers.some(({ rollbacks }) => rollbacks > 1),
   },
   {
+    allows: 'a consumer has skipped messages',
+    reason:
+      'A running consumer has not reached a broker since before a deletion of its topic, whose record has expired meanwhile.',
+    applies: ({ brokers, ledger }, { consumer }) =>
+      ['push', 'lite', 'broadcast'].includes(consumer!) &&
+      [...ledger.messages.values()].some(
+        ({ deletion, isExpired }) => deletion !== 'none' && isExpired,
+      ) &&
+      brokers.some(({ isMaster, services }) => isMaster && services?.deleted.size === 0),
+  },
+  {
     allows: 'a pending repair is reported',
     reason:
       'A broker whose log was deleted cannot know that the other copies were deleted too, until it has asked.',
