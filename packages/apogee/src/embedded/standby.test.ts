@@ -16,7 +16,7 @@ import { startCluster } from './start-cluster.ts'
 
 const PATIENT = { timeoutMs: 60_000 }
 
-async function run(site: Cluster, line: string, expected = 0): Promise<string> {
+async function run(site: Cluster, line: string, ...expected: number[]): Promise<string> {
   const { accessKey, secretKey } = site.credentials()
   const environment = {
     NAMESRV_ADDR: site.nameservers.join(';'),
@@ -24,7 +24,8 @@ async function run(site: Cluster, line: string, expected = 0): Promise<string> {
     APOGEE_SECRET_KEY: secretKey,
   }
   const { code, err, out } = await runCli(line.split(' '), { environment })
-  equal(code, expected, `${line}\n${out}${err}`)
+  const allowed = expected.length === 0 ? [0] : expected
+  ok(allowed.includes(code), `${line}: exit code ${code}\n${out}${err}`)
   return err
 }
 
@@ -43,7 +44,8 @@ for (const mode of ['raft', 'sync-replica'] as const) {
     await run(first, 'send orders one')
     await first.inSync(PATIENT)
     await run(second, 'doctor')
-    const refusal = await run(second, 'send orders lost --timeout 1s', 1)
+    // The last retry starts near the deadline, so the send ends as refused (1) or as timed out (4).
+    const refusal = await run(second, 'send orders lost --timeout 1s', 1, 4)
     ok(
       refusal.includes('this is a standby site') && refusal.includes(first.nameservers[0]!),
       refusal,
