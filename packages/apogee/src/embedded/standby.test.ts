@@ -24,7 +24,7 @@ async function run(site: Cluster, line: string, ...expected: number[]): Promise<
     APOGEE_SECRET_KEY: secretKey,
   }
   const { code, err, out } = await runCli(line.split(' '), { environment })
-  const allowed = expected.length === 0 ? [0] : expected
+  const allowed: (number | null)[] = expected.length === 0 ? [0] : expected
   ok(allowed.includes(code), `${line}: exit code ${code}\n${out}${err}`)
   return err
 }
