@@ -2,6 +2,7 @@
 import { readInt32 } from '@apogee/base'
 import {
   bodyCrc,
+  bodySizeOffset,
   type ClientTraits,
   CompressionType,
   compress,
@@ -27,7 +28,8 @@ import {
 
 const IPV6_HOSTS = MessageSysFlag.BORN_HOST_V6 | MessageSysFlag.STORE_HOST_V6
 /** Positions in a record with IPv4 hosts. */
-const [PLAIN_BORN_HOST_END, PLAIN_STORE_HOST_END, PLAIN_BODY_SIZE_AT] = [56, 72, 84]
+const [PLAIN_BORN_HOST_END, PLAIN_STORE_HOST_END] = [56, 72]
+const PLAIN_BODY_SIZE_AT = bodySizeOffset(0)
 const POP_CK = Buffer.from(MessageConst.POP_CK)
 const RETRY_TOPIC = Buffer.from(MessageConst.RETRY_TOPIC)
 /** Java decodes this to an empty array, but a body of length 0 to null. */
