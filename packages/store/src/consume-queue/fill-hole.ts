@@ -68,7 +68,7 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
 
 /**
  * Reads the unit into `context.unit`, and returns whether the repaired record replaces it: it is a filler, or describes
- * another record in the damaged range, which a diverged log's have replaced. A damaged block is rebuilt instead.
+ * a record that the repair has overwritten with the records of a diverged log. A damaged block is rebuilt instead.
  */
 function isReplaced(queue: ConsumeQueue, queueOffset: number, record: RepairedRecord): boolean {
   const { unit } = queue.context
