@@ -138,7 +138,9 @@ function query(
 ): Answer | Promise<Answer> {
   const { consumerGroup: group, queueId, topic } = header
   if (fields.has(SERVED_FIELD)) {
-    const range = deps.positions.servedRange(group, topic, queueId)
+    // Versions before 0.10.0 send `true`.
+    const deletedAt = Number(fields.get(SERVED_FIELD)) || 0
+    const range = deps.positions.servedRange(group, topic, queueId, deletedAt)
     return { code: ResponseCode.SUCCESS, fields: new Map([[SERVED_FIELD, range]]) }
   }
   const position = fields.get(POSITION_FIELD)

@@ -17,6 +17,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import type { Role } from '../config/role.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { MissingLog } from '../persist/missing-log.ts'
+import type { ReplicaState } from '../replication/replica-state.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { FirstPulls } from './first-pulls.ts'
 import { type LogBreak, type LogBreaks, QueueReader } from './log-breaks.ts'
@@ -24,7 +25,10 @@ import { offsetAt } from './offset-at.ts'
 import type { OffsetLookups } from './offset-lookups.ts'
 import { RecreatedTopics } from './recreated-topics.ts'
 
-/** In QUERY_CONSUMER_OFFSET, asks a slave which offsets it has served to the group. In the response: `from,to`. */
+/**
+ * In QUERY_CONSUMER_OFFSET, asks a slave which offsets it has served to the group. The value is the log offset of the topic's
+ * last deletion. In the response: `from,to`.
+ */
 export const SERVED_FIELD = 'served'
 /** In QUERY_CONSUMER_OFFSET, asks a leader to check `offset,finished`. In the response: the result of `check`. */
 export const POSITION_FIELD = 'position'
@@ -46,6 +50,7 @@ export interface PositionGuardDeps {
   firstPulls: FirstPulls
   replicas: Pick<RemotingClient, 'invoke'>
   role: Role
+  replicaState: Pick<ReplicaState, 'standingAt'>
   replicaAddresses: () => Promise<string[]>
 }
 
@@ -322,8 +327,11 @@ export class PositionGuard {
   }
 
   /** See SERVED_FIELD. */
-  servedRange(group: string, topic: string, queueId: number): string {
-    const { from = -1, to = -1 } = this.deps.logBreaks.readers.get(topic, group)?.get(queueId) ?? {}
+  servedRange(group: string, topic: string, queueId: number, deletedAt: number): string {
+    const { deleted, logBreaks, store } = this.deps
+    // Until this broker has applied the deletion, it serves the offsets of the deleted topic.
+    if (deletedAt > Math.max(deleted.endOf(topic) ?? 0, store.minPhysicalOffset)) return '-1,-1'
+    const { from = -1, to = -1 } = logBreaks.readers.get(topic, group)?.get(queueId) ?? {}
     return `${from},${to}`
   }
 
@@ -338,6 +346,7 @@ export class PositionGuard {
     if (committed < 0 && lookups.hasReturned(topic, queueId, offset)) return offset
     if (position.request === 'commit' && this.isClone(position)) return offset
     if (this.isOfDeletedTopic(position)) return 0
+    if (this.mayBeFromStaleSlave(position, reader, committed)) return 0
     for (const one of logBreaks.all) {
       const isCurrent = one === logBreaks.current
       // Another member of the group can still return with an old position, but it may also have read at a replica.
@@ -353,11 +362,27 @@ export class PositionGuard {
     return offset
   }
 
+  /** Whether a slave may have missed the deletion of the topic, and served its old messages while the master was down. */
+  private mayBeFromStaleSlave(position: Position, reader: QueueReader, committed: number): boolean {
+    const { deleted, logBreaks, replicaState, role } = this.deps
+    const deletedAt = deleted.endOf(position.topic)
+    if (deletedAt === undefined || role.isElected) return false
+    const isPush = this.isPush(position)
+    if (!isPush && !isLite(position.request)) return false
+    const slaves = replicaState.standingAt(deletedAt)
+    if (isPush && committed > 0) return slaves !== 'beyond'
+    // Other consumers may seek, or would receive the whole topic again, so more evidence is needed.
+    if (reader.passed === logBreaks.current?.id) return false
+    return slaves === 'behind' || (slaves === 'unknown' && committed > 0)
+  }
+
   private applies(one: LogBreak, position: Position, committed: number): boolean {
-    const { consumers, role, store } = this.deps
+    const { consumers, logBreaks, role, store } = this.deps
     const { group, request } = position
-    // Tail recovery has compared the log with those of the slaves. An empty master may have started without them.
-    const isUncompared = one.position === 0 && !role.isElected && request !== 'handover'
+    // Tail recovery has compared the log with those of the slaves. But an empty master may have started without them, and
+    // the slaves of a master that was restored from a snapshot may have been restored too.
+    const isSuspect = one.position === 0 || (one === logBreaks.current && this.isPush(position))
+    const isUncompared = isSuspect && !role.isElected && request !== 'handover'
     if (one.kind !== 'loss' && role.hasReplicas && !isUncompared) return false
     if (this.isPush(position)) {
       if (one.kind === 'loss' || one.position > 0 || position.finished >= 0) return true
@@ -401,11 +426,12 @@ export class PositionGuard {
     { group, queueId, topic }: Position,
     reader: QueueReader,
   ): Promise<number[][]> {
-    const { clock, replicaAddresses, replicas } = this.deps
+    const { clock, deleted, replicaAddresses, replicas } = this.deps
     const known = this.asking.get(reader)
     if (known !== undefined) return known
     const header = { consumerGroup: group, topic, queueId, setZeroIfNotFound: false }
-    const fields = encodeHeader(QueryConsumerOffsetRequestHeader, header).set(SERVED_FIELD, 'true')
+    const fields = encodeHeader(QueryConsumerOffsetRequestHeader, header)
+    fields.set(SERVED_FIELD, `${deleted.endOf(topic) ?? 0}`)
     const request = { code: RequestCode.QUERY_CONSUMER_OFFSET, fields }
     const runs: number[][] = []
     const ask = async (address: string): Promise<void> => {

@@ -51,9 +51,9 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
       {
         ...common,
         conflicts: conflicts.ofMaster,
-        onFollows: (brokerId) => {
+        onFollows: (brokerId, logEnd) => {
           conflicts.agreed(brokerId)
-          return saveFollower(brokerId, deps)
+          return saveFollower(brokerId, logEnd, deps)
         },
       },
     )
@@ -84,9 +84,10 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
 /** Resolves once the master's next start is sure to know of this slave. Only then does the slave count as in sync. */
 async function saveFollower(
   brokerId: number,
+  logEnd: number,
   { env, files, replicaState }: HaServiceDeps,
 ): Promise<void> {
-  replicaState.follows(brokerId)
+  replicaState.follows(brokerId, logEnd)
   while ((await files.replicaState.saveSoon()) !== null) {
     await sleep(env.clock, SAVE_AGAIN_MS)
   }

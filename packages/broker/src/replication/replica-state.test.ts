@@ -8,7 +8,7 @@ const CHANGES: [name: string, change: (state: ReplicaState) => void, allowed: st
   ['started', (state) => state.started(false, true, 0), ['starting']],
   ['setConverted', (state) => state.setConverted(undefined), ['starting']],
   ['endTailRecovery', (state) => state.endTailRecovery([], 0), ['starting']],
-  ['follows', (state) => state.follows(1), ['starting', 'master']],
+  ['follows', (state) => state.follows(1, 0), ['starting', 'master']],
   [
     'beginTailRecovery',
     (state) => state.beginTailRecovery({ brokerId: 1, isChosen: false }),
@@ -41,7 +41,7 @@ const holders = (state: ReplicaState): number[][] => [99, 100, 200].map((at) => 
 test('a slave that was absent at startup counts as a possible copy of the log up to that point, until it reconnects', () => {
   const state = master(false, [1, 2], [2])
   deepEqual(holders(state), [[1, 2], [1], [1]])
-  state.follows(2)
+  state.follows(2, 0)
   deepEqual(holders(state), [
     [1, 2],
     [1, 2],
@@ -59,7 +59,7 @@ test('a slave that disconnects counts as a possible copy of the log up to that p
 test('a replaced master counts as a possible copy of the log up to the promotion, until it rejoins as a slave', () => {
   const state = master(true, [])
   deepEqual(holders(state), [[UNNAMED], [], []])
-  state.follows(1)
+  state.follows(1, 0)
   deepEqual(holders(state), [[1], [1], [1]])
 })
 

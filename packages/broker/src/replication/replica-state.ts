@@ -39,6 +39,8 @@ export class ReplicaState {
   /** On a master: the replicas that are not connected, by brokerId. Each may have a copy of the log below its offset. */
   readonly absent: Map<number, number> = new Map()
   private known: Set<number> | null = null
+  /** By brokerId: the end of each slave's log when it first followed this process. */
+  private readonly firstEnds = new Map<number, number>()
   /** Null until `started`. A Raft member counts as a slave. */
   private runsAs: 'master' | 'slave' | null = null
 
@@ -58,6 +60,17 @@ export class ReplicaState {
       ...(this.wasSlave ? [UNNAMED] : []),
     ])
     return [...all].filter((id) => offset < (this.absent.get(id) ?? Number.POSITIVE_INFINITY))
+  }
+
+  /**
+   * On a master: tells whether all slaves had the log beyond `offset` when they first followed this process. `unknown`: one
+   * has not followed it yet.
+   */
+  standingAt(offset: number): 'beyond' | 'behind' | 'unknown' {
+    const ends = [...this.firstEnds.values(), ...this.absent.values()]
+    if (ends.some((end) => end <= offset)) return 'behind'
+    const hasFollowed = (id: number): boolean => id === UNNAMED || this.firstEnds.has(id)
+    return [...(this.known ?? []), ...this.absent.keys()].every(hasFollowed) ? 'beyond' : 'unknown'
   }
 
   load(wasSlave: boolean, slaves: readonly number[] | null): void {
@@ -87,8 +100,9 @@ export class ReplicaState {
     this.onChange()
   }
 
-  follows(brokerId: number): void {
+  follows(brokerId: number, logEnd: number): void {
     assert(this.runsAs !== 'slave', 'a slave records a follower', brokerId)
+    if (!this.firstEnds.has(brokerId)) this.firstEnds.set(brokerId, logEnd)
     const wasAbsent = this.absent.delete(brokerId)
     if (this.known?.has(brokerId) === true && !wasAbsent) return
     // A former master returns under a brokerId of its own.

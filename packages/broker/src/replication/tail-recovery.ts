@@ -78,6 +78,8 @@ export interface TailRecoveryResult {
 /** A slave whose log the master has in full, so that its tables fit the master's log. */
 interface TableSource {
   readonly brokerId: number
+  /** The end of its log. */
+  readonly end: number
   /** Its main port may be at any of these. */
   readonly addresses: readonly string[]
   readonly store: Pick<StoreFacts, 'replicaSetId' | 'storeId'> | null
@@ -250,7 +252,7 @@ export class TailRecovery {
       if (facts?.end !== end || facts.replicaSetId === null) return false
       return end === 0 || facts.replicaSetId === identity.replicaSetId
     })
-    return equal ? { ...equal, addresses: [equal.address], store: equal.facts } : null
+    return equal ? { ...equal, end, addresses: [equal.address], store: equal.facts } : null
   }
 
   private standingTo({ store }: TableSource): TableStanding {
@@ -301,7 +303,7 @@ export class TailRecovery {
       await sleep(clock, TABLES_AGAIN_MS)
     }
     if (store?.replicaSetId) identity.join(store.replicaSetId)
-    replicaState.follows(brokerId)
+    replicaState.follows(brokerId, source.end)
   }
 
   /** Returns the tables at the address that has the store whose log was compared. */
