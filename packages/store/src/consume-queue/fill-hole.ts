@@ -4,7 +4,7 @@ import { isRebuilding } from './block-check.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import { extendBack } from './extend-back.ts'
 import { FILLER_SIZE, UNIT_SIZE } from './layout.ts'
-import { bridge } from './queue-recovery.ts'
+import { beginAnew, bridge } from './queue-recovery.ts'
 import { sumOf } from './queue-sums.ts'
 
 interface RepairedRecord {
@@ -24,6 +24,8 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   const { physicalOffset, size, tagsCode } = record
   const { context } = queue
   const isAsOpened = queue.openedEnd === queue.end
+  // The topic was deleted and created again inside the repaired range.
+  if (queueOffset === 0 && endsBefore(queue, physicalOffset)) beginAnew(queue, 0)
   // The records between the end of the queue and this one are still damaged, or lost.
   const gap = queueOffset - queue.end
   const hasUnits = queue.minOffset() < queue.end && queue.lastPosition < physicalOffset
@@ -64,6 +66,14 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   const difference = sumOf(bytes, 0, queueOffset, queueOffset + 1) - fillerSum
   sums.adjust(context.sums, queueOffset, difference | 0)
   sums.lowerPlaces(context.sums, queueOffset, physicalOffset)
+}
+
+/** Whether the last unit of the queue is that of a record before `physicalOffset`. */
+function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
+  const { unit } = queue.context
+  if (queue.lastPosition >= physicalOffset || queue.minOffset() === queue.end) return false
+  if (!queue.unitNow(queue.end - 1)) return false
+  return unit.size !== FILLER_SIZE && unit.physicalOffset < physicalOffset
 }
 
 /**
