@@ -439,3 +439,56 @@ describe('a group that skips a message before its range counts as lost is rewoun
 describe('a slave reuses the queue offset of a record that a repair has replaced', () => {
   history('async', 'promoted', ['delete the middle log file of a0', 'roll a1 back to its snapshot'])
 })
+
+describe('consumers that have read a deleted topic at a slave that missed its recreation are rewound', () => {
+  history('sync', 'alone', ['recreate the topic', 'send', 'send', 'stop a0', 'start a1'], {
+    seed: 28026,
+    keepsMaster: false,
+  })
+  const lagging = [
+    'recreate the topic',
+    'send',
+    'consume',
+    'send',
+    'send',
+    'send',
+    'stop a0',
+    'start a1',
+    'consume',
+  ]
+  history('sync', 'alone', lagging)
+  history('async', 'alone', [...lagging, 'stop a1', 'start a0', 'consume'])
+})
+
+describe('a queue that was deleted and recreated inside a repaired range has the new messages', () => {
+  history(
+    'async',
+    'aged',
+    ['kill a0', 'put back the older config of a1', 'put back the older commitlog of a1'],
+    { seed: 28324, keepsMaster: false },
+  )
+})
+
+describe('a consumer is rewound when both the master and its slave were restored', () => {
+  history(
+    'async',
+    'aged',
+    ['send', 'stop a1', 'restore the backup on a1', 'stop a0', 'roll a0 back to its snapshot'],
+    { seed: 28720, keepsMaster: false },
+  )
+})
+
+describe('a replayed control record does not restore the offsets of a deleted topic', () => {
+  history(
+    'witness',
+    'aged',
+    [
+      'kill a1',
+      'restart a0, and consume while reads of its commitlog hang',
+      'put back the older consumequeue of a0',
+      'put back the older commitlog of a0',
+      'put back the older config/consumerOffset.json of a1',
+    ],
+    { seed: 29026 },
+  )
+})

@@ -60,7 +60,7 @@ interface Memory {
 export class RaftOffsets implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
     offsets: {
-      apply: ({ json }) => this.applyOffsets(tableOf(json)),
+      apply: ({ end, json }) => this.applyOffsets(tableOf(json), end),
       confirm: ({ end, json }) => this.committed(end, json),
     },
     // Commits to this broker do not count in queues whose offsets were moved back at the master later.
@@ -309,12 +309,20 @@ export class RaftOffsets implements ReplicatedTable {
   }
 
   /** On the other brokers: takes over offsets of the log, but none below what a consumer has committed here. */
-  private applyOffsets(table: MasterOffsets): void {
+  private applyOffsets(all: MasterOffsets, end: number): void {
     // A record may have only some queues of an entry that the snapshot has not named.
-    for (const { group, topic } of this.isSweeping ? offsetEntries(table) : [])
+    for (const { group, topic } of this.isSweeping ? offsetEntries(all) : [])
       this.removeUnnamed(group, topic)
-    for (const key of table.keys()) this.named?.add(key)
+    for (const key of all.keys()) this.named?.add(key)
+    const table = end < this.deleted.lastEnd ? this.withoutDeletedTopics(all, end) : all
     this.offsets.merge(offsetEntries(mergedOffsets(table, this.removeReplicated(table))))
+  }
+
+  /** A start can replay a record from before the deletion of a topic, while the record of the deletion is damaged. */
+  private withoutDeletedTopics(table: MasterOffsets, end: number): MasterOffsets {
+    const isCurrent = (key: string): boolean =>
+      (this.deleted.endOf(key.slice(0, key.indexOf('@'))) ?? 0) <= end
+    return new Map([...table].filter(([key]) => isCurrent(key)))
   }
 
   private forget(entries: readonly LoadedOffsets[]): void {
