@@ -492,3 +492,12 @@ describe('a replayed control record does not restore the offsets of a deleted to
     { seed: 29026 },
   )
 })
+
+describe('a replica serves a recreated topic whose first message is in a hole', () => {
+  history(
+    'single+standby',
+    'after a disaster',
+    ['unmount the log of b0', 'recreate the topic', 'send'],
+    { seed: 30025, keepsMaster: false },
+  )
+})

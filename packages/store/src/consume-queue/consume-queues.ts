@@ -371,6 +371,12 @@ export class ConsumeQueues {
     if (savedStarts !== null) savedStarts.skippedRecords += records
   }
 
+  /** Must be called for each hole that is dispatched. */
+  passHole(from: number, to: number): void {
+    this.allowGaps(to - from)
+    this.context.lastHole = { from, to }
+  }
+
   setSavedStarts(starts: SavedStarts | null): void {
     this.context.savedStarts = starts
   }

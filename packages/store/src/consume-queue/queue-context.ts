@@ -137,6 +137,8 @@ export class QueueContext<Queue = unknown> {
   dirtyQueues = 0
   /** All records below this log offset are dispatched. */
   dispatchedOffset = 0
+  /** The last range of the log that a replica was sent as a hole, because its master has lost the records. */
+  lastHole = { from: 0, to: 0 }
   /**
    * A sync failed for units that had already left memory. Nothing counts as synced until the whole log is dispatched
    * again.

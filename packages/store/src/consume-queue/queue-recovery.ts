@@ -1,4 +1,5 @@
 import { ApogeeError, assert } from '@apogee/base'
+import { RECORD_MIN_SIZE } from '@apogee/protocol'
 import { needsRebuild } from './block-check.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import { FILLER_SIZE, fileOfName } from './layout.ts'
@@ -172,7 +173,8 @@ function prepareAsMaster(
     context.truncated.delete(queue)
     return true
   }
-  if (isOffsetReused(queue, queueOffset, physicalOffset)) return false
+  const isRecreated = mayBeRecreatedInHole(queue, queueOffset)
+  if (!isRecreated && isOffsetReused(queue, queueOffset, physicalOffset)) return false
   const hole = queueOffset - queue.end
   const isEmpty = queue.minOffset() === queue.end && !beginsAtZero(queue)
   if (!isEmpty && hole > 0 && hole <= context.options.holeUnitsMax) {
@@ -181,6 +183,13 @@ function prepareAsMaster(
   }
   beginAnew(queue, queueOffset)
   return true
+}
+
+/** Whether a hole after the last record of the queue can have held the first records of a new queue, up to `queueOffset`. */
+function mayBeRecreatedInHole(queue: ConsumeQueue, queueOffset: number): boolean {
+  const { from, to } = queue.context.lastHole
+  if (queueOffset >= queue.end || queueOffset * RECORD_MIN_SIZE >= to - from) return false
+  return queue.unitNow(queue.end - 1) && queue.context.unit.physicalOffset < from
 }
 
 /** Whether the records of all units from `queueOffset` on are lost. A master that never had them reuses the offsets. */

@@ -76,7 +76,7 @@ export class RecordDispatcher {
       if (queue !== null) this.putUnit(queue, buffer, view)
       if (queue !== null && spans.has(PropertySlot.LITE_TOPIC)) this.putLiteUnit(buffer, view)
     } else if (holeEndOf(buffer, view) >= 0) {
-      this.queues.allowGaps(view.queueOffset - view.physicalOffset)
+      this.queues.passHole(view.physicalOffset, view.queueOffset)
       this.onHole(view.physicalOffset, view.queueOffset)
     } else if (this.control !== null) this.notifyControl(this.control, buffer, view)
     if (withIndex) this.putKeys(buffer, view)
