@@ -9,9 +9,17 @@ import { BrokerConfig } from '../config/broker-config.ts'
 import { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
 import { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
+import { TimerProgress } from '../timer/core/timer-progress.ts'
 import { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { TableFile } from './table-file.ts'
-import { groupTable, offsetTable, type PersistedTable, topicTable } from './tables.ts'
+import {
+  delayTable,
+  groupTable,
+  offsetTable,
+  type PersistedTable,
+  timerTable,
+  topicTable,
+} from './tables.ts'
 
 const deps = (): { clock: ManualClock; log: typeof silentLogger } => ({
   clock: new ManualClock(1000),
@@ -355,4 +363,26 @@ test('a large table is written in slices, and others run between them', () => {
   clock.advance(1)
   ok(saved === persisted.encode())
   ok(turns > 5, `${turns}`)
+})
+
+test('the progress of delayed messages reports a rewind at its first save and after it moves back', () => {
+  let offsets = new Map([[1, 5]])
+  const { takeRewind } = delayTable({ offsets: () => offsets } as never)
+  const after = (...rows: [number, number][]): boolean => {
+    offsets = new Map(rows)
+    return takeRewind!()
+  }
+  const rewinds = [after([1, 5]), after([1, 6], [2, 1]), after([1, 4], [2, 9]), after([1, 4])]
+  deepEqual(rewinds, [true, false, true, true])
+})
+
+test('the progress of timer messages reports a rewind at its first save and after it moves back', () => {
+  const progress = new TimerProgress()
+  const { takeRewind } = timerTable({ progress } as never)
+  const after = (from: number, dueMs: number): boolean => {
+    progress.load(JSON.stringify({ from, delivered: [{ dueMs, queueOffset: 20 }] }))
+    return takeRewind!()
+  }
+  const rewinds = [after(5, 100), after(6, 200), after(4, 200), after(4, 150), after(20, 0)]
+  deepEqual(rewinds, [true, false, true, true, false])
 })

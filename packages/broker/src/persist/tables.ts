@@ -141,11 +141,24 @@ export function offsetEntries(
   })
 }
 
+/** Returns a `takeRewind` that compares the progress with that of its last call. The first call knows none, and returns true. */
+function rewindCheck<T>(read: () => T, stillHolds: (before: T, now: T) => boolean): () => boolean {
+  let last: T | null = null
+  return () => {
+    const before = last
+    last = read()
+    return before === null || !stillHolds(before, last)
+  }
+}
+
 /** config/delayOffset.json. */
 export function delayTable(schedule: ScheduleMessageService): PersistedTable {
+  const offsets = (): Map<number, number> => schedule.offsets()
   return {
     name: 'delayOffset',
-    takeRewind: () => true,
+    takeRewind: rewindCheck(offsets, (before, now) =>
+      [...before].every(([level, offset]) => offset <= (now.get(level) ?? 0)),
+    ),
     encode: () => encodeTable(DelayOffsetSerializeWrapper, delayWrapper(schedule)),
     decode: (text) => {
       const wrapper = decodeTable(DelayOffsetSerializeWrapper, text)
@@ -163,7 +176,12 @@ export function delayWrapper(schedule: ScheduleMessageService): DelayOffsetSeria
 export function timerTable({ progress }: TimerMessageService): PersistedTable {
   return {
     name: 'timerProgress',
-    takeRewind: () => true,
+    takeRewind: rewindCheck(
+      () => ({ from: progress.from, delivered: [...progress.delivered] }),
+      ({ delivered, from }) =>
+        from <= progress.from &&
+        delivered.every(({ dueMs, queueOffset }) => progress.covers(queueOffset - 1, dueMs)),
+    ),
     encode: () => progress.text,
     decode: (text) => progress.load(text),
   }
