@@ -5,6 +5,7 @@ import type { DamageReport } from '../damage-report.ts'
 import { prepareFolders } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { hasQueueFiles } from '../recovery/absent-log.ts'
+import { emptiedFiles, isEmptied } from '../recovery/plan-open.ts'
 import { readStoreFacts } from '../recovery/store-facts.ts'
 import { checkRestoreEnded } from '../recovery/unfinished-restore.ts'
 import { prepareFiles } from './prepare-files.ts'
@@ -31,11 +32,12 @@ export function openStore(
   try {
     const facts = readStoreFacts(disk, options)
     const { absent, lostFiles } = prepareFiles(facts, roleOf(options, deps), deps)
-    const wasEmptied = facts.files.length === 0 && !facts.hasQueuesBeyondLog
+    const wasEmptied = isEmptied(facts)
     damage.emptiedBelow = (wasEmptied ? lostFiles.at(-1)?.to : facts.own?.files?.emptiedBelow) ?? 0
     const stored = createStoredParts(options, deps, lock, damage)
     stored.queues.setDeletedTopics(deletedTopics)
     for (const { flaw, start } of lostFiles) if (flaw === 'missing') stored.files.recreated(start)
+    for (const start of emptiedFiles(facts)) stored.files.recreated(start)
     const recovered = recoverStore(stored, lostFiles)
     if (wasEmptied) stored.index.damagedAtLoad = []
     const { crashed, damaged, end, endDoubtful, endMissing, from, isOlder, records } = recovered

@@ -91,6 +91,19 @@ export function isReplicated(role: OpenRole): boolean {
   return role !== 'alone' && role !== 'unknown'
 }
 
+/** A log that is gone together with its queues was deleted on purpose. */
+export function isEmptied({ files, hasQueuesBeyondLog }: StoreFacts): boolean {
+  return files.length === 0 && !hasQueuesBeyondLog
+}
+
+/** Returns the starts of the files that an interrupted start has created in place of an emptied log. */
+export function emptiedFiles({ crashed, files, own }: StoreFacts): number[] {
+  const end = crashed ? (own?.files?.emptiedBelow ?? 0) : 0
+  const isMissing = (start: number): boolean =>
+    start < end && own!.missing.some(([from, to]) => from <= start && start < to)
+  return files.map(({ start }) => start).filter(isMissing)
+}
+
 /** A Raft member must not forget how far it has acknowledged the log. */
 export function forgetsCheckpoint({ isCopy, isRestored }: StoreFacts, role: OpenRole): boolean {
   return isRestored && !isCopy && role !== 'member'
@@ -157,7 +170,8 @@ function isGapOrTruncated({ crashed, files }: StoreFacts, { flaw, start }: LogFi
 }
 
 /** Replaces the missing parts of the log with zeros, so that all offsets stay in use until they are repaired. */
-function recreateFiles({ files, own }: StoreFacts, damaged: readonly LogFileDamage[]): OpenStep[] {
+function recreateFiles(facts: StoreFacts, damaged: readonly LogFileDamage[]): OpenStep[] {
+  const { files, own } = facts
   if (damaged.length === 0) return []
   const steps: OpenStep[] = [{ kind: 'report_damage', damaged }]
   if (own !== null) {
@@ -165,7 +179,9 @@ function recreateFiles({ files, own }: StoreFacts, damaged: readonly LogFileDama
     const ranges = damaged.map(({ from, to }): LogRange => [from, to])
     const flushedThrough = Math.max(own.flushedThrough, damaged.at(-1)!.to)
     const missing = [...own.missing, ...ranges.filter(([from, to]) => from < to)]
-    steps.push({ kind: 'save_checkpoint', values: { ...own, flushedThrough, missing } })
+    const emptied = isEmptied(facts) &&
+      own.files && { files: { ...own.files, emptiedBelow: damaged.at(-1)!.to } }
+    steps.push({ kind: 'save_checkpoint', values: { ...own, ...emptied, flushedThrough, missing } })
   }
   // The log grows outward from its existing files, so that a crash leaves no new gap.
   const before = damaged.filter(({ start }) => start < (files[0]?.start ?? 0))
