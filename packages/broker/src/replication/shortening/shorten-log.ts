@@ -9,6 +9,7 @@ import { lowerLostOffsets } from '../../position/lost-offsets.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import type { MetadataOwners, ReplicaOwners } from '../replica-owners.ts'
+import type { LoggedDeletions } from '../slave/logged-deletions.ts'
 import type { SiteFile } from '../standby/site-state.ts'
 import {
   type LogFacts,
@@ -21,6 +22,7 @@ import { pruneDivergedTails, savedPartPath } from './saved-parts.ts'
 export interface LogOwners extends ReplicaOwners {
   config: BrokerConfig
   siteFile: SiteFile
+  loggedDeletions: Pick<LoggedDeletions, 'topics'>
 }
 
 interface ShorteningDeps extends LogOwners {
@@ -33,14 +35,15 @@ interface ShorteningDeps extends LogOwners {
 }
 
 export function logFactsOf(
-  { config, deleted, siteFile, store }: LogOwners,
+  { config, deleted, loggedDeletions, siteFile, store }: LogOwners,
   wallMs: number,
 ): LogFacts {
   const { brokerRole, enableDLegerCommitLog } = config.values
   const replicaRole = siteFile.isStandby ? 'standby' : 'slave'
   const { lastStoreTimestamp } = store
   let lastDeletionAt = -1
-  for (const [, logEnd] of deleted.entries()) lastDeletionAt = Math.max(lastDeletionAt, logEnd)
+  for (const [, logEnd] of [...deleted.entries(), ...loggedDeletions.topics])
+    lastDeletionAt = Math.max(lastDeletionAt, logEnd)
   return {
     role: enableDLegerCommitLog ? 'member' : brokerRole === 'SLAVE' ? replicaRole : 'master',
     start: store.replication.minOffset,
