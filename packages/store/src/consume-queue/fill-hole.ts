@@ -78,13 +78,19 @@ function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
 
 /**
  * Reads the unit into `context.unit`, and returns whether the repaired record replaces it: it is a filler, or describes
- * a record that the repair has overwritten with the records of a diverged log. A damaged block is rebuilt instead.
+ * a record that the repair has overwritten with the records of a diverged log, or one of a deleted topic of the same name.
+ * A damaged block is rebuilt instead.
  */
 function isReplaced(queue: ConsumeQueue, queueOffset: number, record: RepairedRecord): boolean {
   const { unit } = queue.context
   const { damagedFrom, damagedTo, physicalOffset, size } = record
   try {
+    const hasPrevious =
+      queueOffset > 0 && queue.unitNow(queueOffset - 1) && unit.size !== FILLER_SIZE
+    const previous = hasPrevious ? unit.physicalOffset : -1
     if (!queue.unitNow(queueOffset)) return false
+    // The records of a queue are in the order of the log, and only a recreated queue has a second record at offset 0.
+    if (unit.physicalOffset < (queueOffset === 0 ? physicalOffset : previous)) return true
     const isDamaged = damagedFrom <= unit.physicalOffset && unit.physicalOffset < damagedTo
     const differs = unit.physicalOffset !== physicalOffset || unit.size !== size
     return unit.size === FILLER_SIZE || (isDamaged && differs)
