@@ -2,6 +2,7 @@ import { readInt32, readInt64 } from '@apogee/base'
 import {
   type HaLogPart,
   MessageSysFlag,
+  RECORD_MAGIC_BLANK,
   RECORD_MIN_SIZE,
   RECORD_SYS_FLAG,
   storeTimestampOffset,
@@ -56,6 +57,13 @@ export async function countPart(
     part.countedTo = Math.min(end, at === 0 ? fileEnd : start + at)
   }
   return part
+}
+
+/** Whether a record, or the blank end of a file, begins at `offset`. Resolves to true if nothing can be read there. */
+export async function isRecordStart(log: Log, offset: number): Promise<boolean> {
+  const head = Buffer.alloc(8)
+  if ((await readFully(log, offset, head)) < head.length) return true
+  return hasRecordMagic(head, 0) || readInt32(head, 4) === RECORD_MAGIC_BLANK
 }
 
 function isRecord(bytes: Buffer, at: number): boolean {

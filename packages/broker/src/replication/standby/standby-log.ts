@@ -5,7 +5,7 @@ import type { Env } from '@apogee/env'
 import { type HaDeps, HaSlave, type HaSlaveOptions } from '@apogee/ha'
 import { STANDBY_ID_BASE } from '@apogee/protocol'
 import type { LogConflicts } from '../log-conflicts.ts'
-import { countPart } from '../log-part.ts'
+import { countPart, isRecordStart } from '../log-part.ts'
 import type { Shortening } from '../shortening/plan-shortening.ts'
 import { discardTables, type LogOwners } from '../shortening/shorten-log.ts'
 
@@ -76,6 +76,8 @@ export async function truncateStandby(
   at: number,
   { restart, store }: Pick<StandbyLogDeps, 'restart' | 'store'>,
 ): Promise<void> {
+  // The logs differ before `at` if it lies inside a record, which a truncation would destroy.
+  if (!(await isRecordStart(store.replication, at))) return restart({ cause: 'diverged', at: 0 })
   const { countedTo, messages } = await countPart(store.replication, at, null)
   const hasMessages = messages > 0 || countedTo < store.replication.appended
   restart({ cause: hasMessages ? 'diverged' : 'control', at })
