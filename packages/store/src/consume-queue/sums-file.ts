@@ -19,10 +19,15 @@ export type SumsState = 'absent' | 'loaded' | 'damaged' | 'unrelated'
 
 /** Returns the topics in the file, even if it is no longer valid. Throws a DiskError. */
 export function savedTopics(disk: Disk, root: string): string[] {
+  return [...savedSums(disk, root).topicNames()]
+}
+
+/** Returns the content of the file, even if it is no longer valid. Throws a DiskError. */
+export function savedSums(disk: Disk, root: string): SumsTable {
   const frames = framesOf(readSums(disk, `${root}/${SUMS_FILE}`))
   const table = new SumsTable(frames.at(-1)?.unitsPerFile ?? 0)
   for (const frame of frames) applyFrame(frame, table)
-  return [...table.topicNames()]
+  return table
 }
 
 /**

@@ -3,6 +3,7 @@ import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { checkFileSize } from '../consume-queue/check-file-size.ts'
 import type { QueueSums } from '../consume-queue/queue-sums.ts'
 import { type SavedStart, SavedStarts, savedStartOf } from '../consume-queue/saved-starts.ts'
+import { savedSums } from '../consume-queue/sums-file.ts'
 import { removeTree } from '../folders.ts'
 import type { RecoveryPlan } from '../recovery/plan-recovery.ts'
 import type { RecoveredLog } from '../recovery/recover-log.ts'
@@ -53,6 +54,13 @@ export function loadSums(
   for (const { isGone, queueId, topic } of ends)
     if (isGone) queues.sums.remove(queues.sums.get(topic, queueId)!)
   if (hasReplicas(options, deps)) queues.setSavedStarts(new SavedStarts(ends))
+  // Without a checkpoint the checksums are invalid, but only they know the ends of the queues that the log no longer has.
+  const needsEnds = own === null && planned.whole && !isAfterApache
+  for (const sums of needsEnds ? savedSums(deps.disk, options.root).all() : []) {
+    const { end, lastPlace, queueId, topic } = sums
+    if (isExpired(sums) && hasNoFiles(sums))
+      ends.push({ end, isGone: true, lastPlace, queueId, start: end, topic })
+  }
   const isStale =
     state === 'unrelated' ||
     hasReturnedFiles(parts, own, hasReplicas(options, deps)) ||
