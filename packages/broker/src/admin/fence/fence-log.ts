@@ -114,13 +114,24 @@ export class FenceLog implements QueueWatcher {
     return this.recent.filter(({ queueOffset }) => queueOffset >= progress)
   }
 
+  /** Whether the tables may lack the changes of fences whose records are lost. */
+  get hasLostUnapplied(): boolean {
+    const first = Math.max(this.progress, this.deps.store.minOffset(TOPIC, 0))
+    return this.next - first > this.unapplied.length
+  }
+
+  /** Returns the log offset of the first fence that the progress does not count. Throws a DiskError. */
+  firstUnappliedPosition(): number {
+    return this.deps.store.positionOf(TOPIC, 0, this.progress)
+  }
+
   /** Returns `unapplied`, and counts these fences as applied. For a master that starts. */
   takeUnapplied(): PlacedFence[] {
-    const { progress, unapplied } = this
+    const { hasLostUnapplied, progress, unapplied } = this
     this.recent = []
     // The progress is beyond the queue when this broker's log begins behind all fences.
     const isBeyond = progress > this.next && !this.hasReadFailed
-    if (unapplied.length > 0 || isBeyond) this.commit(this.next)
+    if (unapplied.length > 0 || hasLostUnapplied || isBeyond) this.commit(this.next)
     return unapplied
   }
 

@@ -3,6 +3,7 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../../persist/table-file.ts'
 import type { PopService } from '../../pop/pop-service.ts'
+import { offsetAt } from '../../position/offset-at.ts'
 import type { MasterService } from '../../replication/master-services.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
 import type { DeletedGroups } from '../../subscription/deleted-groups.ts'
@@ -43,6 +44,8 @@ export class GroupChanges implements MasterService {
    */
   async repeatTopicDeletions(): Promise<void> {
     const { deleted, fenceLog, log, offsets } = this.deps
+    if (fenceLog.hasLostUnapplied && !offsets.isHandWritten)
+      this.discardOffsetsOfTopicsAfter(fenceLog.firstUnappliedPosition())
     let isChanged = false
     for (const { fence, position } of fenceLog.unapplied) {
       if (fence.kind !== 'delete-topics') continue
@@ -126,6 +129,19 @@ export class GroupChanges implements MasterService {
         { event: 'offsets_of_deleted_topic', topic, group, before: Object.fromEntries(before) },
         'The offset table is older than the deletion of a topic that was recreated; a group restarts at its first message',
       )
+    }
+  }
+
+  /**
+   * A lost fence does not say which topic was deleted. But if the offset table is older than the first message of a topic,
+   * its offsets count the messages of an earlier topic of that name.
+   */
+  private discardOffsetsOfTopicsAfter(position: number): void {
+    const { offsets, store } = this.deps
+    for (const topic of new Set(Array.from(offsets.all(), (entry) => entry.topic))) {
+      const queueIds = store.queuesOf(topic)
+      const isLater = (queueId: number): boolean => offsetAt(store, topic, queueId, position) === 0
+      if (queueIds.length > 0 && queueIds.every(isLater)) this.discardOffsets(topic)
     }
   }
 
