@@ -67,10 +67,12 @@ const EXEMPTIONS: readonly Exemption[] = [
     allows: 'a consumer has skipped messages',
     reason:
       'The consumer has read at a promoted site, which has lost every trace of its promotion before the old site returned.',
-    applies: ({ brokers, ledger }, { consumer }) =>
-      consumer === 'prompt' &&
+    applies: ({ brokers, ledger }, { consumer, hasReadDestroyed }) =>
       ledger.has('promotion') &&
-      brokers.every(({ services }) => services?.siteFile.state.epoch === 0),
+      ((consumer === 'prompt' &&
+        brokers.every(({ services }) => services?.siteFile.state.epoch === 0)) ||
+        // The old site has lost its last messages as well, so the logs do not differ.
+        (hasReadDestroyed === true && ledger.has('older log') && ledger.has('older offsets'))),
   },
   {
     allows: 'a consumer has skipped messages',

@@ -5,6 +5,7 @@ import type { Failure } from '../hunt.ts'
 import { simulate } from '../simulators.ts'
 import { allStarts, enumerate, type Start } from './explore.ts'
 import { LAYOUTS } from './layouts.ts'
+import { drawPlan, isStoreFault } from './plan.ts'
 import { stepsOf } from './steps.ts'
 
 const IN_PROCESS = { size: 1, run: simulate }
@@ -37,4 +38,16 @@ test('the full depth covers every layout, and names only kinds of steps that exi
     starts.flatMap(({ kinds = [] }) => kinds).filter((kind) => !known.has(kind)),
     [],
   )
+})
+
+test('a sampled history has at most the given number of store faults', () => {
+  const mostFaults = (faultsMax?: number): number => {
+    const plans = Array.from({ length: 100 }, (_, seed) => drawPlan(seed, faultsMax))
+    const counts = plans.map(({ layout, steps }) =>
+      steps.filter((one) => isStoreFault(layout, one)),
+    )
+    return Math.max(...counts.map(({ length }) => length))
+  }
+  deepEqual([mostFaults(0), mostFaults(1)], [0, 1])
+  ok(mostFaults() > 2)
 })

@@ -3,7 +3,7 @@ import { type Failure, shrink } from '../hunt.ts'
 import type { Pool } from '../pool.ts'
 import type { Job, Result } from '../simulators.ts'
 import { LAYOUTS, type Layout, preparedStates } from './layouts.ts'
-import { COMMON_KINDS, type Plan } from './plan.ts'
+import { COMMON_KINDS, drawPlan, type Plan } from './plan.ts'
 import { stepsOf } from './steps.ts'
 
 type Runner = Pick<Pool, 'run' | 'size'>
@@ -15,6 +15,13 @@ export interface Start {
   readonly depth: number
   /** The kinds of these steps, besides COMMON_KINDS. The default is all. */
   readonly kinds?: readonly string[]
+}
+
+interface Sampling {
+  readonly firstSeed: number
+  readonly durationMs: number
+  /** See `drawPlan`. */
+  readonly faultsMax: number | undefined
 }
 
 export interface Totals {
@@ -111,15 +118,15 @@ async function* inOrder(
 /** Runs seeds until the time is up, even after a failure. Resolves to the number of seeds run. */
 export async function sample(
   pool: Runner,
-  firstSeed: number,
-  durationMs: number,
+  { durationMs, faultsMax, firstSeed }: Sampling,
   onFailure: (failure: Failure) => void,
 ): Promise<number> {
   const endMs = performance.now() + durationMs
   let seeds = 0
   const work = async (): Promise<void> => {
     while (performance.now() < endMs) {
-      const job = { simulator: 'history', seed: firstSeed + seeds++ } as const
+      const seed = firstSeed + seeds++
+      const job = { simulator: 'history', seed, script: drawPlan(seed, faultsMax) } as const
       const { breach, ...result } = await pool.run(job)
       if (breach !== null) onFailure(await shrink(pool, { ...job, ...result, breach }))
     }

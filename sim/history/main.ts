@@ -17,6 +17,7 @@ Enumerates the histories from all prepared states, or from the given ones. With 
   --kinds A,B      with --depth: only steps of these kinds, besides sends, consumption and starts
   --deeper         only the enumerations that are deeper than one step
   --minutes M      sample longer histories for M minutes instead
+  --faults N       with --minutes: at most N steps of a history damage, delete, unmount or replace a store's files
   --seed N         the first seed to sample (default: a new one), or the seed of a replay (default: 1)
   --keep-replica   in a replay, keep the replica's side of a divergence
   --jobs N         processes (default: one for each core)
@@ -31,6 +32,7 @@ const { positionals, values } = parseArgs({
     kinds: text,
     deeper: flag,
     minutes: text,
+    faults: text,
     seed: text,
     jobs: text,
     'keep-replica': flag,
@@ -49,7 +51,7 @@ function report({ breach, only, script, seed, settings }: Failure): void {
   console.log(`FAILED after ${seconds()}: ${breach}\n  ${replayed}`)
 }
 
-function numberOf(option: 'depth' | 'jobs' | 'minutes' | 'seed'): number | undefined {
+function numberOf(option: 'depth' | 'faults' | 'jobs' | 'minutes' | 'seed'): number | undefined {
   const value = values[option]
   if (value === undefined) return undefined
   if (/^\d+(?:\.\d+)?$/.test(value)) return Number(value)
@@ -69,7 +71,11 @@ async function explore(starts: readonly Start[]): Promise<void> {
   const minutes = numberOf('minutes')
   if (minutes !== undefined) {
     const firstSeed = numberOf('seed') ?? Date.now() % 1e9
-    const seeds = await sample(pool, firstSeed, minutes * 60_000, report)
+    const seeds = await sample(
+      pool,
+      { firstSeed, durationMs: minutes * 60_000, faultsMax: numberOf('faults') },
+      report,
+    )
     console.log(`${seeds} seeds from ${firstSeed}`)
   }
   for (const start of minutes === undefined ? starts : []) {

@@ -1,6 +1,7 @@
 import { Prng } from '@apogee/base'
 import { LAYOUTS, type Layout, preparedStates } from './layouts.ts'
 import { stepsOf } from './steps.ts'
+import { storeSteps } from './store-steps.ts'
 
 const STEPS = 10
 /** How many kinds of steps a history draws at random, in addition to COMMON_KINDS and one of `stop` and `process`. */
@@ -19,8 +20,11 @@ export interface Plan {
   readonly steps: readonly string[]
 }
 
-/** Draws a few kinds of steps and favors one server, because uniformly drawn steps rarely produce faults that interact. */
-export function drawPlan(seed: number): Plan {
+/**
+ * Draws a few kinds of steps and favors one server, because uniformly drawn steps rarely produce faults that interact. At
+ * most `faultsMax` steps damage, delete, unmount or replace the files of a store.
+ */
+export function drawPlan(seed: number, faultsMax: number = STEPS): Plan {
   const prng = new Prng(seed)
   const pick = <T>(all: readonly T[]): T => all[prng.below(all.length)]!
   const layout = LAYOUTS[seed % LAYOUTS.length]!
@@ -38,13 +42,18 @@ export function drawPlan(seed: number): Plan {
     return pick(ofVictim.length > 0 && prng.chance(0.5) ? ofVictim : texts)
   }
   const from = pick([...preparedStates(layout).keys()])
-  return {
-    seed,
-    layout,
-    from,
-    keepsMaster: prng.chance(0.5),
-    steps: Array.from({ length: STEPS }, drawStep),
+  const keepsMaster = prng.chance(0.5)
+  const steps: string[] = []
+  while (steps.length < STEPS) {
+    const text = drawStep()
+    const faults = [...steps, text].filter((one) => isStoreFault(layout, one))
+    if (faults.length <= faultsMax) steps.push(text)
   }
+  return { seed, layout, from, keepsMaster, steps }
+}
+
+export function isStoreFault(layout: Layout, step: string): boolean {
+  return !step.startsWith('mount ') && storeSteps(layout).some(({ text }) => text === step)
 }
 
 /** Keeps only the steps with these indexes, or all steps if `only` is undefined. */

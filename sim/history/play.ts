@@ -4,6 +4,7 @@ import { doctor, followAdvice, followOfflineAdvice } from './advice.ts'
 import { Client } from './applications.ts'
 import type { History } from './history.ts'
 import { TOPICS } from './ledger.ts'
+import type { Server } from './server.ts'
 import { checkSites } from './site-oracle.ts'
 import { stepsOf } from './steps.ts'
 import { mount } from './store-steps.ts'
@@ -85,7 +86,8 @@ async function followAllAdvice(history: History, hasChanged = true): Promise<voi
     if (master !== undefined && scene.at(scene.primary).every(({ isMaster }) => !isMaster))
       scene.primary = master.site
     const findings = await followAdvice(history, round > 0)
-    if (findings?.length === 0) return
+    if (findings?.length === 0 && (round >= ADVICE_ROUNDS || !scene.brokers.some(isUnlisted)))
+      return
     if (round < ADVICE_ROUNDS) continue
     const refusal = scene.servers.find((one) => one.refusal !== null)?.refusal?.message
     return oracle.violate(
@@ -93,6 +95,11 @@ async function followAllAdvice(history: History, hasChanged = true): Promise<voi
       findings?.[0]?.text ?? `${refusal}`,
     )
   }
+}
+
+/** `doctor` does not see a Raft member that delays its registration while it tries to repair its log. */
+function isUnlisted({ services }: Server): boolean {
+  return services?.ha.raft != null && services.outer.registeredCount === 0
 }
 
 async function readAll({ scene }: History): Promise<Set<string>> {

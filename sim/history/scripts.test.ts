@@ -501,3 +501,75 @@ describe('a replica serves a recreated topic whose first message is in a hole', 
     { seed: 30025, keepsMaster: false },
   )
 })
+
+describe('an offset table from before a lost deletion record causes no skip', () => {
+  history(
+    'masters',
+    'aged',
+    ['put back the older commitlog of a1', 'send', 'put back the older config of a1'],
+    { seed: 30554 },
+  )
+})
+
+describe('queues that are deleted while the log is unmounted keep their ends', () => {
+  history(
+    'single',
+    'aged',
+    ['unmount the log of a0', 'delete consumequeue, checkpoint, abort of a0', 'send'],
+    { seed: 32268 },
+  )
+})
+
+describe('an emptied store reports no loss after an interrupted start', () => {
+  history(
+    'async+standby',
+    'alone',
+    ['kill the next start of a0 after save 1', 'start a1', 'empty the test cluster'],
+    { seed: 31577, keepsMaster: false },
+  )
+})
+
+describe('accept-loss works while a queue is being rebuilt', () => {
+  history(
+    'witness',
+    'degraded',
+    [
+      'kill a0',
+      "give a0 a copy of its peer's store",
+      'put back the older consumequeue of a0',
+      'kill a2',
+      'flip a bit in the last message of a0',
+    ],
+    { seed: 31030 },
+  )
+})
+
+describe("a standby that has lost its tables keeps a recreated topic's messages", () => {
+  history('single+standby', 'after a disaster', ['recreate the topic', 'delete config of b0'], {
+    seed: 31753,
+  })
+})
+
+describe('a repair replaces the units of a deleted topic', () => {
+  history(
+    'async+standby',
+    'aged',
+    [
+      'restart a0',
+      'send',
+      'kill a0',
+      'put back the older commitlog of a0',
+      'put back the older config of a0',
+    ],
+    { seed: 31841, keepsMaster: false },
+  )
+})
+
+describe('a standby is not truncated inside a record', () => {
+  history(
+    'sync+standby',
+    'switched',
+    ['roll b0 back to its snapshot', 'promote a1', 'roll a1 back to its snapshot'],
+    { seed: 32107 },
+  )
+})
