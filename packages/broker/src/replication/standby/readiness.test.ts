@@ -165,3 +165,9 @@ test('a slave that is behind does not also report that its master is not ready',
   }
   deepEqual(notReadyOf(facts), problems(BEHIND, READ_ONLY))
 })
+
+test('a slave with another defect also reports that its master is not ready', () => {
+  const master = { ...colleague('master'), notReady: problems(SETTINGS) }
+  const facts = { ...ALONE, place: 'slave', defects: problems(READ_ONLY), colleagues: [master] }
+  deepEqual(codesOf(notReadyOf(facts)), [READ_ONLY, BEHIND])
+})

@@ -279,3 +279,18 @@ test('a store without an identity learns a switch only from its own site', async
     equal(it.state.role, isSameSite ? 'standby' : 'primary')
   }
 })
+
+test('a demoted primary can be promoted again, but not if its volume was replaced', async () => {
+  for (const replicaSetId of ['set', 'other']) {
+    const it = new SiteScene()
+    it.store.hasQueuedMessages = false
+    await it.outcome(it.roles.learn({ ...LATER, replicaSetId }, false))
+    deepEqual([it.state.role, it.state.isSeeded], ['standby', replicaSetId === 'set'])
+  }
+})
+
+test('a store with messages ignores the switch of another replica set at its own site', async () => {
+  const it = new SiteScene()
+  await it.outcome(it.roles.learn({ ...LATER, role: 'standby', replicaSetId: 'other' }, true))
+  deepEqual([it.state.role, it.calls], ['primary', []])
+})

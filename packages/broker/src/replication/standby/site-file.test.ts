@@ -1,12 +1,12 @@
 import { deepEqual, equal, rejects, throws } from 'node:assert/strict'
 import { test } from 'node:test'
-import { Prng, silentLogger } from '@apogee/base'
+import { ApogeeError, Prng, silentLogger } from '@apogee/base'
 import { drainPromises, SimClock, SimDisk } from '@apogee/env/sim'
 import { STANDBY_ID_BASE } from '@apogee/protocol'
 import { CONFIG_CHECKSUMS, ConfigChecksums } from '@apogee/store'
 import { BrokerConfig } from '../../config/broker-config.ts'
 import type { BrokerConfigValues } from '../../config/config-table.ts'
-import { NO_SITE, SiteFile, type SiteState, withSites } from './site-state.ts'
+import { NO_SITE, SiteFile, type SiteState, sharedEndOf, withSites } from './site-state.ts'
 
 type Values = Partial<BrokerConfigValues>
 
@@ -136,6 +136,12 @@ const SETTINGS: [string, Partial<SiteState> | null, string, Partial<SiteState>][
     { role: 'primary', standbyOf: 'a:2', otherSites: ['a:2', 'c:1'] },
   ],
   [
+    'does not demote a promoted standby when a NameServer is added',
+    { standbyOf: 'a:1' },
+    'a:1;a:2',
+    { role: 'primary', standbyOf: 'a:1;a:2' },
+  ],
+  [
     'keeps the fork of a demoted primary',
     { role: 'standby', ownFrom: 500 },
     'a:1',
@@ -244,6 +250,14 @@ test("the primary's retention applies unless it is set, until standbyOf names an
 })
 
 test('a file with malformed facts about the primary is damaged', async () => {
-  const store = await Store.saved({ followed: { site: 1 } as never })
-  throws(() => store.start(), { code: 'CONFIG_FILE_DAMAGED' })
+  for (const followed of [{ site: 1 }, { site: 'a:1', settings: null }, 'a:1']) {
+    const store = await Store.saved({ followed: followed as never })
+    const cause = new ApogeeError('CONFIG_BAD_VALUE', 'a field is missing or has the wrong type')
+    throws(() => store.start(), { code: 'CONFIG_FILE_DAMAGED', cause })
+  }
+})
+
+test("the shared log ends where a former primary's own records begin", () => {
+  const ends = [-1, 0, 400, 900].map((ownFrom) => sharedEndOf({ ownFrom }, 500))
+  deepEqual(ends, [500, 0, 400, 500])
 })
