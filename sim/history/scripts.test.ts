@@ -573,3 +573,10 @@ describe('a standby is not truncated inside a record', () => {
     { seed: 32107 },
   )
 })
+
+describe('consumers are rewound to a returned log even after config/ was deleted', () => {
+  history('single', 'filled', ['unmount the log of a0', 'consume', 'delete config of a0'], {
+    seed: 41064,
+    keepsMaster: false,
+  })
+})

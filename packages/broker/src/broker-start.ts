@@ -46,7 +46,13 @@ export async function runStart(
     ),
   }
   const plan = planStart(facts)
-  const steps = new StartSteps(base, { ...deps, crashed: report.crashed, facts, plan })
+  const steps = new StartSteps(base, {
+    ...deps,
+    crashed: report.crashed,
+    returned: report.returned,
+    facts,
+    plan,
+  })
   for (const step of plan.steps) {
     const running = steps[step]()
     // Await only asynchronous steps, so that nothing else runs between the synchronous ones.
@@ -59,6 +65,7 @@ export async function runStart(
 
 interface StepDeps extends StartDeps {
   readonly crashed: boolean
+  readonly returned: RecoveryReport['returned']
   readonly facts: StartFacts
   readonly plan: StartPlan
 }
@@ -188,6 +195,8 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
 
   rewindReturned(): Promise<void> {
     const { base } = this
+    const { facts, returned } = this.deps
+    if (returned !== undefined && !facts.isSlave) base.missingLog.addReturned(returned, base.store)
     return base.missingLog.takeReturned(base.store, (range, saved) =>
       rewindProgress(base, range, saved, this.deps.log),
     )

@@ -106,6 +106,17 @@ export class MissingLog {
     if (left.length < this.ranges.length) this.save(left)
   }
 
+  /**
+   * Adds a range that has returned, if the record of its absence was lost with config/. Any consumer may then have skipped
+   * its messages.
+   */
+  addReturned(range: LogRange, store: Pick<MessageStore, 'queuesOf' | 'topicNames'>): void {
+    if (this.ranges.some(({ from, to }) => from < range.to && range.from < to)) return
+    for (const topic of store.topicNames())
+      for (const id of store.queuesOf(topic)) this.broadcasts.set(`${id} ${topic}`, [topic, id, 0])
+    this.save([...this.ranges, range], {})
+  }
+
   /** Calls `rewind` for each range that the log has again, and forgets the range once that has succeeded. */
   async takeReturned(
     store: MessageStore,
@@ -131,10 +142,10 @@ export class MissingLog {
     return JSON.parse(text) as ReturnType<MissingLog['read']>
   }
 
-  private save(ranges: readonly LogRange[]): void {
+  private save(ranges: readonly LogRange[], given?: SavedTables): void {
     const { folder, path } = this
     this.attempt(() => {
-      const tables = this.ranges.length > 0 ? this.read().tables : this.currentTables()
+      const tables = given ?? (this.ranges.length > 0 ? this.read().tables : this.currentTables())
       if (ranges.length === 0) this.broadcasts.clear()
       const broadcasts = [...this.broadcasts.values()]
       const chunks = [Buffer.from(JSON.stringify({ ranges, tables, broadcasts }))]

@@ -9,7 +9,7 @@ import { emptiedFiles, isEmptied } from '../recovery/plan-open.ts'
 import { readStoreFacts } from '../recovery/store-facts.ts'
 import { checkRestoreEnded } from '../recovery/unfinished-restore.ts'
 import { prepareFiles } from './prepare-files.ts'
-import { type Recovered, recoverStore } from './recover-store.ts'
+import { type Recovered, recoverStore, returnedRange } from './recover-store.ts'
 import { createStoredParts, lockStore, roleOf, type StoreDeps } from './store-parts.ts'
 import { type OpenStore, wireStore } from './wire-store.ts'
 
@@ -53,6 +53,7 @@ export function openStore(
       records,
       damaged,
       endDoubtful,
+      ...returnedRange(facts.own, stored.files.minOffset),
       tookMs,
     }
     const lastStoreTimestamp = recovered.lastStoreTimestamp || stored.checkpoint.logicsMsgTimestamp

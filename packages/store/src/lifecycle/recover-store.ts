@@ -1,4 +1,8 @@
-import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-checkpoint.ts'
+import {
+  type ApogeeCheckpointValues,
+  hasEarlierFiles,
+  type LogRange,
+} from '../checkpoint/apogee-checkpoint.ts'
 import { hasApacheRun } from '../checkpoint/lock-mark.ts'
 import { below } from '../checkpoint/log-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
@@ -40,6 +44,8 @@ export interface RecoveryReport {
   damaged: readonly { from: number; to: number }[]
   /** See RecoveredLog. */
   endDoubtful: boolean
+  /** The files at the start of the log that the last run lacked, although they had not expired. */
+  returned?: { from: number; to: number }
   tookMs: number
 }
 
@@ -269,4 +275,15 @@ function rewriteIntactParts(files: LogFiles, from: number, { damaged, end }: Rec
     at = Math.max(at, part.to)
   }
   files.rewrite(at, end)
+}
+
+/** See RecoveryReport. */
+export function returnedRange(
+  own: ApogeeCheckpointValues | null,
+  logStart: number,
+): Pick<RecoveryReport, 'returned'> {
+  if (!hasEarlierFiles(own, logStart)) return {}
+  const { expiredBelow = 0, start: to } = own!.files!
+  const from = Math.max(logStart, expiredBelow)
+  return from < to ? { returned: { from, to } } : {}
 }
