@@ -580,3 +580,9 @@ describe('consumers are rewound to a returned log even after config/ was deleted
     keepsMaster: false,
   })
 })
+
+describe('a repair adds no unit of a deleted topic to the end of the new queue', () => {
+  history('raft', 'degraded', ['delete commitlog of a1', 'recreate the topic', 'send'], {
+    seed: 41840,
+  })
+})

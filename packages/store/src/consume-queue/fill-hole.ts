@@ -24,6 +24,8 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   const { physicalOffset, size, tagsCode } = record
   const { context } = queue
   const isAsOpened = queue.openedEnd === queue.end
+  // The topic was deleted and created again after the repaired range.
+  if (queueOffset >= queue.end && endsAfter(queue, record.damagedTo)) return
   // The topic was deleted and created again inside the repaired range.
   if (queueOffset === 0 && endsBefore(queue, physicalOffset)) beginAnew(queue, 0)
   // The records between the end of the queue and this one are still damaged, or lost.
@@ -74,6 +76,12 @@ function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
   if (queue.lastPosition >= physicalOffset || queue.minOffset() === queue.end) return false
   if (!queue.unitNow(queue.end - 1)) return false
   return unit.size !== FILLER_SIZE && unit.physicalOffset < physicalOffset
+}
+
+/** Whether the last unit of the queue is that of a record at or after `position`. */
+function endsAfter(queue: ConsumeQueue, position: number): boolean {
+  if (queue.lastPosition < position || queue.minOffset() === queue.end) return false
+  return queue.unitNow(queue.end - 1) && queue.context.unit.size !== FILLER_SIZE
 }
 
 /**
