@@ -85,6 +85,8 @@ function flawOf({ oracle, scene }: History, standby: Server): string | null {
     standby.site === 'a' && (isGroup(scene.layout) || topologyOf(scene.layout) === 'sync')
   if (usable.length < (needsTwo ? 2 : 1)) return 'has too few brokers at its site'
   const isSlave = standby.values.brokerRole === 'SLAVE'
+  if (!isGroup(scene.layout) && usable.every(({ values }) => values.brokerRole === 'SLAVE'))
+    return 'has no standby that could become its master'
   return scene.hindrances.has(standby.name) && !isSlave ? 'would reject sends' : null
 }
 

@@ -138,7 +138,9 @@ const VOLUME_CHANGES: readonly Change[] = [
     text: 'roll % back to its snapshot',
     kind: 'restore',
     circumstances: ['rollback'],
-    isPossible: hasSnapshot,
+    // The restored disk would have free space again.
+    isPossible: (server, { scene }) =>
+      hasSnapshot(server) && scene.hindrances.get(server.name)?.cause !== 'disk',
     apply(server) {
       server.host.restore(server.snapshot!.volume.disk)
       server.lockId = server.snapshot!.lockId
