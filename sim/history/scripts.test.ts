@@ -586,3 +586,12 @@ describe('a repair adds no unit of a deleted topic to the end of the new queue',
     seed: 41840,
   })
 })
+
+describe('consumers are rewound after the record of a loss was reverted', () => {
+  history(
+    'single',
+    'filled',
+    ['consume', 'roll a0 back to its snapshot', 'put back the older config of a0', 'send'],
+    { seed: 42600, keepsMaster: false },
+  )
+})

@@ -120,7 +120,14 @@ const TABLES: { readonly [Name in keyof AllOwners]: Table<AllOwners[Name]> } = {
   lockOwners: { format: lockOwnerTable, ...OFFSETS },
   offsetResets: { format: offsetResetTable, isProgress: true, ...OFFSETS },
   lastBackup: { format: (table) => table, watch: byProperty },
-  logBreaks: { format: (table) => table, watch: byProperty },
+  logBreaks: {
+    format: (table) => table,
+    // The replaced file may have recorded a loss that some consumers have yet to notice.
+    loaded: (breaks, { outcome }) => {
+      if (outcome?.state === 'reverted') breaks.markLoss()
+    },
+    watch: byProperty,
+  },
   replicaState: { format: replicaStateTable, watch: byProperty },
   identity: { format: identityTable, watch: byProperty },
   modes: { format: modeTable, watch: byListener, after: 'committed' },
