@@ -595,3 +595,17 @@ describe('consumers are rewound after the record of a loss was reverted', () => 
     { seed: 42600, keepsMaster: false },
   )
 })
+
+describe('a replica follows a master that reuses the offset of a damaged message', () => {
+  history(
+    'single+standby',
+    'aged',
+    [
+      'give a0 an empty volume',
+      'stop b0',
+      'roll b0 back to its snapshot',
+      'flip a bit in the middle message of b0',
+    ],
+    { seed: 42649, keepsMaster: false },
+  )
+})

@@ -66,6 +66,8 @@ export interface ConsumeQueuesDeps {
     queueId: number,
     queueOffset: number,
   ) => boolean
+  /** Reads the record synchronously. */
+  hasDamagedBody?: (physicalOffset: number, size: number) => boolean
 }
 
 /** A record whose queue offset does not continue its queue. */
@@ -102,6 +104,7 @@ export class QueueContext<Queue = unknown> {
   readonly clock: Clock
   readonly log: StoreLogger
   readonly verify: ConsumeQueuesDeps['verify']
+  readonly hasDamagedBody: ConsumeQueuesDeps['hasDamagedBody']
   readonly placing: PlacingRules<Queue>
   readonly unitsPerFile: number
   readonly buffers: UnitBuffers
@@ -183,6 +186,7 @@ export class QueueContext<Queue = unknown> {
     this.clock = deps.clock
     this.log = deps.log
     this.verify = deps.verify
+    this.hasDamagedBody = deps.hasDamagedBody
     this.placing = placing
     this.unitsPerFile = this.options.fileSize / UNIT_SIZE
     this.sums = new SumsTable(this.unitsPerFile)

@@ -203,7 +203,9 @@ function isLost(queue: ConsumeQueue, queueOffset: number): boolean {
   if (!queue.unitNow(queueOffset)) return false
   const { physicalOffset, size } = context.unit
   if (context.repairs?.isDamaged(physicalOffset) === true) return true
-  return context.verify?.(physicalOffset, size, topic, queueId, queueOffset) === false
+  if (context.verify?.(physicalOffset, size, topic, queueId, queueOffset) === false) return true
+  // A replica copies such a record as it is, and notices the damage only when it reads it.
+  return context.hasDamagedBody?.(physicalOffset, size) === true
 }
 
 /** Whether the flush under way would create the files of the queue again after a removal, or may be creating the first. */

@@ -15,7 +15,7 @@ import { IndexService } from '../index-file/index-service.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import type { LossDeps } from '../recovery/missing-files.ts'
 import { isReplicated, type OpenRole } from '../recovery/plan-open.ts'
-import { recordVerifier } from '../recovery/verify-record.ts'
+import { hasDamagedBody, recordVerifier } from '../recovery/verify-record.ts'
 import { logHungReads } from '../schedule/hung-read-log.ts'
 import { ReadScheduler } from '../schedule/read-scheduler.ts'
 
@@ -107,7 +107,13 @@ export function createStoredParts(
       cacheBytesMax: options.queueCacheBytesMax,
       isReplica: () => options.replica,
     },
-    { ...deps, damage, reads, verify: recordVerifier(files, (...unit) => queues.hasUnit(...unit)) },
+    {
+      ...deps,
+      damage,
+      reads,
+      verify: recordVerifier(files, (...unit) => queues.hasUnit(...unit)),
+      hasDamagedBody: (offset, size) => hasDamagedBody(files, offset, size),
+    },
   )
   const index = new IndexService(
     {

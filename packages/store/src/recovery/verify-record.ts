@@ -7,9 +7,12 @@ import {
   RECORD_QUEUE_ID,
   RECORD_QUEUE_OFFSET,
   RECORD_SYS_FLAG,
+  RecordView,
+  recordCrcHolds,
   storeTimestampOffset,
 } from '@apogee/protocol'
 import { isBadPlace } from '../bad-place.ts'
+import { judgeRecord } from '../commit-log/judge-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasRecordMagic, isHead, lastHead } from '../commit-log/record-heads.ts'
 import type { ConsumeQueuesDeps } from '../consume-queue/queue-context.ts'
@@ -65,6 +68,19 @@ export function recordVerifier(files: LogFiles, hasUnit: HasUnit): VerifyRecord 
       throw error
     }
   }
+}
+
+/** Whether the body of the record at `offset` fails its checksum. Reads the disk synchronously. */
+export function hasDamagedBody(files: LogFiles, offset: number, size: number): boolean {
+  const bytes = Buffer.allocUnsafe(size)
+  try {
+    if (!readInto(files, bytes, offset, size)) return false
+  } catch (error) {
+    if (isBadPlace(error)) return false
+    throw error
+  }
+  const rules = { fileSize: files.fileSize, holds: recordCrcHolds }
+  return judgeRecord(rules, offset, new RecordView(), bytes) === 'damaged_body'
 }
 
 /** Returns null when no head of a record stands at `offset`. */
