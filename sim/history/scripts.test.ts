@@ -609,3 +609,19 @@ describe('a replica follows a master that reuses the offset of a damaged message
     { seed: 42649, keepsMaster: false },
   )
 })
+
+describe('a member does not pad a returned log file whose rest the others have', () => {
+  history(
+    'raft+standby',
+    'switched',
+    [
+      'stop a0',
+      'unmount the log of a0',
+      'switch to a with loss',
+      'recreate the topic',
+      'start a0',
+      'shorten the retention of the master',
+    ],
+    { seed: 45765, keepsMaster: false },
+  )
+})

@@ -222,8 +222,10 @@ function replayLog(
   dispatcher.createsLiteQueues = own !== null || crashed || queues.topicNames().all.size === 0
   dispatcher.onHole = (from, to) => holes.push([from, to])
   const seam = own?.files?.start ?? 0
+  // If retention has moved the start, the gap had records. Padding would differ from the replicas' copies of them.
+  const hasCopies = hasReplicas(options, deps) && seam <= (own?.files?.expiredBelow ?? 0)
   const bridge = (from: number, to: number): number => {
-    if (to < seam || !isSeam(files, from, seam)) return -1
+    if (hasCopies || to < seam || !isSeam(files, from, seam)) return -1
     files.padFrom(from)
     return seam
   }
