@@ -1,3 +1,4 @@
+import { insertBounded } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { RECORD_MIN_SIZE, RecordView } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
@@ -48,8 +49,8 @@ export class LogHoles {
   /** The end of the first hole in the file, which can also list repaired ones. */
   private firstSavedEnd: number
   private expiring: Promise<void> = Promise.resolve()
-  /** The file that was searched last, when its holes were first found, and when it may be searched again. */
-  private last = { start: -1, foundMs: 0, againMs: 0 }
+  /** By the start of a file: when its holes were first found, and when it may be searched again. Each replica can wait at another file. */
+  private readonly searches = new Map<number, { foundMs: number; againMs: number }>()
   private isChecking = false
   /** The offset of a read that has failed during the check under way; −1 without one. */
   private failedAt = -1
@@ -105,7 +106,7 @@ export class LogHoles {
     if (this.isChecking && hasFailed) this.failedAt = offset
     if (this.isChecking || this.isStopped || !isOnDisk) return
     const start = files.startOf(offset)
-    if (start === this.last.start && clock.monotonicMs() < this.last.againMs) return
+    if (clock.monotonicMs() < (this.searches.get(start)?.againMs ?? 0)) return
     this.isChecking = true
     void this.isSuspect(offset, hasFailed)
       .then((isSuspect) => (isSuspect ? this.search(start) : undefined))
@@ -148,18 +149,20 @@ export class LogHoles {
     const { clock, files, repairs, written } = this.deps
     if (this.isStopped) return
     const end = Math.min(start + files.fileSize, written())
-    const before = this.last
-    this.last = { start, foundMs: Infinity, againMs: clock.monotonicMs() + SEARCH_AGAIN_MS }
+    const before = this.searches.get(start)
+    const state = { foundMs: Infinity, againMs: clock.monotonicMs() + SEARCH_AGAIN_MS }
+    this.searches.delete(start)
+    insertBounded(this.searches, start, state, RESUMES_MAX)
     const all = await findHoles({ ...this.deps, isStopped: () => this.isStopped }, start, end)
     const found = all.filter(({ from, to }) => (this.next(from)?.from ?? to) > from)
     if (found.length === 0 || this.isStopped) return
     for (const { from, to } of found) repairs.report(from, to)
     const nowMs = clock.monotonicMs()
-    const foundMs = Math.min(nowMs, before.start === start ? before.foundMs : nowMs)
+    const foundMs = Math.min(nowMs, before?.foundMs ?? nowMs)
     const dueMs = foundMs + (found.some((one) => one.isUnreadable) ? RECOVER_MS : REPAIR_MS)
-    if (nowMs < dueMs) this.last = { start, foundMs, againMs: dueMs }
+    if (nowMs < dueMs) Object.assign(state, { foundMs, againMs: dueMs })
     else {
-      this.last.againMs = nowMs + REPAIR_MS
+      state.againMs = nowMs + REPAIR_MS
       await this.publish(found)
     }
   }
