@@ -625,3 +625,12 @@ describe('a member does not pad a returned log file whose rest the others have',
     { seed: 45765, keepsMaster: false },
   )
 })
+
+describe('a leader repairs its log from the followers that wait for it', () => {
+  history(
+    'raft',
+    'degraded',
+    ['send', 'kill a2', 'delete the middle log file of a2', 'delete commitlog of a0'],
+    { seed: 46148, keepsMaster: false },
+  )
+})

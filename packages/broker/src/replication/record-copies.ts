@@ -32,7 +32,7 @@ const SLAVES_MAX = 8
 
 type Answer = Pick<Response, 'body' | 'code' | 'fields' | 'remark'>
 
-/** Substitutes for the response of a broker that has the same name but a different log. */
+/** Substitutes for the response of a broker that has the same name but a different log, or may have one. */
 const NO_COPY: Answer = {
   code: ResponseCode.SYSTEM_ERROR,
   remark: 'the broker belongs to another replica set',
@@ -76,7 +76,10 @@ export class RecordCopies {
 
   /** Makes `store` repair its log with these copies. */
   serve(store: Pick<MessageStore, 'repairFrom'>): void {
-    const sameBelow = (): number => this.deps.raft?.node.commit ?? Number.POSITIVE_INFINITY
+    const node = this.deps.raft?.node
+    // A leader can commit nothing while its followers wait for its damaged records, so it also asks beyond the commit.
+    const sameBelow = (): number =>
+      node === undefined || node.role === 'leader' ? Number.POSITIVE_INFINITY : node.commit
     store.repairFrom(this.fetch, sameBelow)
   }
 
@@ -125,7 +128,7 @@ export class RecordCopies {
     ): Promise<Uint8Array | null> => {
       for (const address of addresses) {
         if (answered.has(address)) continue
-        const answer = await this.ask(address, fields, timeoutMs)
+        const answer = await this.askIfSame(address, fields, timeoutMs)
         answered.set(address, answer !== null)
         const isCopy = answer?.code === ResponseCode.SUCCESS && isWanted(answer)
         this.lastSource = isCopy && fields === header ? address : null
@@ -154,6 +157,22 @@ export class RecordCopies {
     const missing =
       silent.length + unlisted || (await this.absentAtOtherSite(standbys.length + former.length))
     return { copy, silent: missing }
+  }
+
+  /** Beyond the commit, another Raft member has the same records only as far as it has acknowledged this leader's log. */
+  private askIfSame(
+    address: string,
+    header: ViewHeader,
+    timeoutMs: number,
+  ): Promise<Answer | null> {
+    const node = this.deps.raft?.node
+    const peer =
+      node?.role === 'leader' ? node.peers.find((one) => one.address === address) : undefined
+    if (peer === undefined) return this.ask(address, header, timeoutMs)
+    const sameBelow = Math.max(node!.commit, peer.stored)
+    if (header.offset >= sameBelow) return Promise.resolve(peer.stored > 0 ? NO_COPY : null)
+    const copyEnd = Math.min(header.copyEnd ?? sameBelow, sameBelow)
+    return this.ask(address, { ...header, copyEnd }, timeoutMs)
   }
 
   /** Resolves to null when the broker does not answer, or cannot look for the record now. */
