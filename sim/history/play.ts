@@ -11,6 +11,7 @@ import { mount } from './store-steps.ts'
 
 /** The maximum rounds of following advice or waiting. Together they outlast the longest pause between two repairs. */
 const ADVICE_ROUNDS = 60
+const REPAIR_PAUSE_MS = 61_000
 
 /** The texts of the steps that are possible now. */
 export function possibleSteps(history: History): string[] {
@@ -63,6 +64,9 @@ export async function finish(history: History): Promise<void> {
   }
   await (scene.ledger.has('fault') ? scene.scrub() : scene.calm())
   await followAllAdvice(history, false)
+  // The operator may have given up a range just before a replica's next request for it.
+  if (scene.brokers.some(({ values }) => values.acknowledgedLosses))
+    await scene.comes(() => scene.brokers.every(hasWholeLog), REPAIR_PAUSE_MS)
   await checkSites(history)
   const served = await readAll(history)
   oracle.checkServed(served, history.consumer('restarted').received)
@@ -95,6 +99,10 @@ async function followAllAdvice(history: History, hasChanged = true): Promise<voi
       findings?.[0]?.text ?? `${refusal}`,
     )
   }
+}
+
+function hasWholeLog({ services }: Server): boolean {
+  return services?.store.lacksRecords !== true
 }
 
 /** `doctor` does not see a Raft member that delays its registration while it tries to repair its log. */
