@@ -25,7 +25,11 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   const { context } = queue
   const isAsOpened = queue.openedEnd === queue.end
   // The topic was deleted and created again after the repaired range.
-  if (queueOffset >= queue.end && endsAfter(queue, record.damagedTo)) return
+  if (
+    queueOffset >= queue.end &&
+    endsAfter(queue, Math.max(record.damagedTo, physicalOffset + size))
+  )
+    return
   // The topic was deleted and created again inside the repaired range.
   if (queueOffset === 0 && endsBefore(queue, physicalOffset)) beginAnew(queue, 0)
   // The records between the end of the queue and this one are still damaged, or lost.
