@@ -634,3 +634,10 @@ describe('a leader repairs its log from the followers that wait for it', () => {
     { seed: 46148, keepsMaster: false },
   )
 })
+
+describe('a deletion whose control record is lost reaches the other members', () => {
+  history('witness', 'aged', ['stop a0', 'recreate the topic', 'delete commitlog of a1'], {
+    seed: 48118,
+    keepsMaster: false,
+  })
+})

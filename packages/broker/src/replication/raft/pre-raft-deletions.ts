@@ -22,7 +22,8 @@ interface Deps {
 
 /**
  * Topic deletions from before the group. They have no `topics-gone` record, so only the founder knows them, while all
- * members have the messages. Snapshots include them until that part of the log has expired.
+ * members have the messages. Snapshots include them until that part of the log has expired. While the log lacks
+ * records, they include all deletions.
  *
  *     topics-deleted    the start of the leader's log, and the end of each topic: {"min":0,"topics":[["orders",4096]]}
  */
@@ -45,10 +46,11 @@ export class PreRaftDeletions implements ReplicatedTable {
   *snapshot(): Generator<void> {
     const { deleted, origin, store } = this.deps
     const { kept } = origin
-    if (kept === 0) return
-    const min = store.minPhysicalOffset
+    const unrecordedBelow = store.lacksRecords ? Number.POSITIVE_INFINITY : kept
+    if (unrecordedBelow === 0) return
+    const min = kept === 0 ? 0 : store.minPhysicalOffset
     const encode = (topics: readonly Row[]): string => JSON.stringify({ min, topics })
-    const rows = [...deleted.entries()].filter(([, end]) => end <= kept)
+    const rows = [...deleted.entries()].filter(([, end]) => end <= unrecordedBelow)
     if (rows.length === 0 && min > 0) this.control.write('topics-deleted', encode([]))
     for (const { json } of recordsOf(this.control, rows, encode)) {
       this.control.write('topics-deleted', json)
