@@ -69,6 +69,8 @@ function flawOf({ oracle, scene }: History, standby: Server): string | null {
         ? Number.NEGATIVE_INFINITY
         : services!.offsets.queryOffset(`restarted-${topic}`, topic, 0),
     )
+    // A standby cannot tell two deletions apart if no record lies between them, and keeps the offsets of the empty topic.
+    if (mine === 0 && theirs === -1) return false
     return scene.ledger.has('failover', 'kill') ? mine! < theirs! : mine !== theirs
   }
   const outdated = TOPICS.find(isOutdated)
