@@ -641,3 +641,12 @@ describe('a deletion whose control record is lost reaches the other members', ()
     keepsMaster: false,
   })
 })
+
+describe('a crashed master without its log waits for the ends of its queues', () => {
+  history(
+    'sync',
+    'alone',
+    ['kill a0', 'roll a0 back to its snapshot', 'unmount the log of a0', 'start a0', 'send'],
+    { seed: 50286, keepsMaster: false },
+  )
+})

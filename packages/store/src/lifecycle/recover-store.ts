@@ -175,7 +175,10 @@ export function recoverStore(
   // A damaged last file may also have had records behind the checkpoint.
   const isEndUnknown = crashed || own === null
   const mayBeShort = isEndUnknown && ofFiles.some(([, to]) => to >= (own?.dispatchedThrough ?? 0))
-  const lacksBounds = own?.lacksQueueBounds ?? (!areLoaded && hasReplicas(options, deps))
+  // The checksums do not cover the records after the checkpoint.
+  const hasUnknownEnds = ofFiles.some(([, to]) => crashed && to > (own?.dispatchedThrough ?? 0))
+  const lacksBounds =
+    own?.lacksQueueBounds ?? ((!areLoaded || hasUnknownEnds) && hasReplicas(options, deps))
   const isDamaged = missing.length + ofFiles.length > 0
   return {
     ...recovered,
