@@ -650,3 +650,12 @@ describe('a crashed master without its log waits for the ends of its queues', ()
     { seed: 50286, keepsMaster: false },
   )
 })
+
+describe('an offset table from before a deletion on Apache causes no skip', () => {
+  history(
+    'masters',
+    'filled',
+    ['delete the topic on Apache', 'send', 'put back the older config/consumerOffset.json of a0'],
+    { seed: 51926, keepsMaster: false },
+  )
+})

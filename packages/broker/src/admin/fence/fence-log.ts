@@ -10,6 +10,7 @@ import {
 } from '@apogee/store'
 import { appliedFences, REVIVE_GROUP } from '../../offset/applied-fences.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
+import { offsetAt } from '../../position/offset-at.ts'
 import type { LongPolling, QueueWatcher } from '../../pull/long-polling.ts'
 import { appendedTo, awaitAppendOutcome } from '../../redelivery/late-record.ts'
 import { draftNew } from '../../redelivery/message-drafts.ts'
@@ -123,6 +124,12 @@ export class FenceLog implements QueueWatcher {
   /** Returns the log offset of the first fence that the progress does not count. Throws a DiskError. */
   firstUnappliedPosition(): number {
     return this.deps.store.positionOf(TOPIC, 0, this.progress)
+  }
+
+  /** Whether a fence begins at this log offset. Throws a DiskError. */
+  hasFenceAt(position: number): boolean {
+    const { store } = this.deps
+    return store.positionOf(TOPIC, 0, offsetAt(store, TOPIC, 0, position)) === position
   }
 
   /** Returns `unapplied`, and counts these fences as applied. For a master that starts. */

@@ -2,6 +2,7 @@ import type { RebalanceLockManager } from '../../clients/rebalance-lock-manager.
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../../persist/table-file.ts'
+import type { TableRepairs } from '../../persist/table-repairs.ts'
 import type { PopService } from '../../pop/pop-service.ts'
 import { offsetAt } from '../../position/offset-at.ts'
 import type { MasterService } from '../../replication/master-services.ts'
@@ -24,6 +25,7 @@ export interface GroupChangesDeps extends TopicRecoveryDeps {
   offsets: ConsumerOffsetManager
   locks: RebalanceLockManager
   pop: PopService
+  repairs: Pick<TableRepairs, 'stateOf'>
   stats: BrokerStats
 }
 
@@ -43,9 +45,13 @@ export class GroupChanges implements MasterService {
    * `start`.
    */
   async repeatTopicDeletions(): Promise<void> {
-    const { deleted, fenceLog, log, offsets } = this.deps
+    const { deleted, fenceLog, log, offsets, repairs } = this.deps
     if (fenceLog.hasLostUnapplied && !offsets.isHandWritten)
       this.discardOffsetsOfTopicsAfter(fenceLog.firstUnappliedPosition())
+    // Apache's broker and earlier versions write no fence, so nothing shows whether a reverted table predates their deletions.
+    if (repairs.stateOf('consumerOffset') === 'reverted')
+      for (const [topic, end] of deleted.entries())
+        if (!fenceLog.hasFenceAt(end)) this.discardOffsets(topic)
     let isChanged = false
     for (const { fence, position } of fenceLog.unapplied) {
       if (fence.kind !== 'delete-topics') continue
