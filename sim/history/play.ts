@@ -1,5 +1,6 @@
 // Performs the steps of one history, brings all servers back, and asks the oracle.
 import { demand } from '@apogee/base/testing/breach'
+import type { DiskError } from '@apogee/env'
 import { doctor, followAdvice, followOfflineAdvice } from './advice.ts'
 import { Client } from './applications.ts'
 import type { History } from './history.ts'
@@ -12,6 +13,7 @@ import { mount } from './store-steps.ts'
 /** The maximum rounds of following advice or waiting. Together they outlast the longest pause between two repairs. */
 const ADVICE_ROUNDS = 60
 const REPAIR_PAUSE_MS = 61_000
+const REBUILD_MS = 5000
 
 /** The texts of the steps that are possible now. */
 export function possibleSteps(history: History): string[] {
@@ -69,6 +71,7 @@ export async function finish(history: History): Promise<void> {
     await scene.comes(() => scene.brokers.every(hasWholeLog), REPAIR_PAUSE_MS)
   await checkSites(history)
   const served = await readAll(history)
+  await scene.comes(() => scene.brokers.every(hasReadableQueues), REBUILD_MS)
   oracle.checkServed(served, history.consumer('restarted').received)
   for (const consumer of consumers) {
     const isAtEnd = (await consumer.consume(true)) || (await consumer.consume(true))
@@ -103,6 +106,20 @@ async function followAllAdvice(history: History, hasChanged = true): Promise<voi
 
 function hasWholeLog({ services }: Server): boolean {
   return services?.store.lacksRecords !== true
+}
+
+/** The first read of a damaged queue file fails, and starts its rebuild. */
+function hasReadableQueues({ services }: Server): boolean {
+  const store = services?.store
+  try {
+    for (const topic of TOPICS)
+      for (let at = store?.minOffset(topic, 0) ?? 0; at < (store?.maxOffset(topic, 0) ?? 0); at++)
+        store!.positionOf(topic, 0, at)
+    return true
+  } catch (error) {
+    if ((error as DiskError).code === 'EAGAIN') return false
+    throw error
+  }
 }
 
 /** `doctor` does not see a Raft member that delays its registration while it tries to repair its log. */
