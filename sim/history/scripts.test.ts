@@ -659,3 +659,12 @@ describe('an offset table from before a deletion on Apache causes no skip', () =
     { seed: 51926, keepsMaster: false },
   )
 })
+
+describe('consumers are rewound to the fork of a diverged slave', () => {
+  history(
+    'sync',
+    'filled',
+    ['cut the links of a1', 'give a0 an empty volume', 'send', 'stop all'],
+    { seed: 51954 },
+  )
+})

@@ -220,6 +220,7 @@ export class LogConflicts {
     }
     // Consumers may have read the slave's messages, which tail recovery could not copy.
     this.deps.logBreaks.confirmLoss()
+    this.deps.logBreaks.rewindTo(from)
     const known = this.found.get(slaveId)?.divergence.master ?? null
     const master = await countPart(store.replication, from, known)
     this.report({ slaveId, hasCommonPart: kind === 'diverged', master, slave })
