@@ -668,3 +668,12 @@ describe('consumers are rewound to the fork of a diverged slave', () => {
     { seed: 51954 },
   )
 })
+
+describe('files that are still missing after others have returned are reported', () => {
+  history(
+    'single',
+    'filled',
+    ['unmount the log of a0', 'stop all', 'mount the log of a0', 'delete the first log file of a0'],
+    { seed: 52476, keepsMaster: false },
+  )
+})

@@ -55,8 +55,9 @@ export class MissingLog {
   hooks(
     isMaster: boolean,
     hasReplicas: () => boolean,
-  ): Pick<StoreDeps, 'afterReturn' | 'beforeLoss'> {
+  ): Pick<StoreDeps, 'afterReturn' | 'beforeLoss' | 'formerStart'> {
     return {
+      formerStart: (logStart) => this.formerStart(logStart),
       beforeLoss: (ranges: readonly LogRange[], isFinal = false): void => {
         if (isMaster && (isFinal || !hasReplicas())) this.add(ranges)
       },

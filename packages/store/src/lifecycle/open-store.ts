@@ -62,12 +62,21 @@ export function openStore(
     // A log that is gone together with its queues was deleted on purpose.
     if (absent !== null && hasQueueFiles(disk, options.root))
       parts.fileCheck.reportAbsent(absent, parts.queues)
+    if ('returned' in report) reportStillAbsent(parts, deps)
     parts.reads.hung.isServing = true
     return parts
   } catch (error) {
     lock.release()
     throw error
   }
+}
+
+/** Only some of the missing files may have returned. */
+function reportStillAbsent({ fileCheck, files, queues }: OpenStore, deps: StoreDeps): void {
+  const to = files.minOffset
+  const from = deps.formerStart?.(to) ?? to
+  if (from < to)
+    fileCheck.reportAbsent({ file: files.pathOf(files.startOf(from)), from, to }, queues)
 }
 
 /**

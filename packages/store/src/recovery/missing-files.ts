@@ -12,6 +12,8 @@ export interface LossDeps {
    * has a copy either. Must not throw.
    */
   beforeLoss?: (ranges: readonly { from: number; to: number }[], isFinal?: boolean) => void
+  /** Returns where the log would start if the ranges of earlier calls to `beforeLoss` returned. */
+  formerStart?: (logStart: number) => number
   /** Called when records that had no copy are repaired after all. */
   afterReturn?: () => void
 }
