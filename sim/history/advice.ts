@@ -10,6 +10,7 @@ import { ROOT } from './volume.ts'
 
 const DOCTOR_TIMEOUT_MS = 2000
 const DEFERRAL_MS = 70_000
+const PLANNED_TRIES = 30
 
 export interface Finding extends Check {
   readonly site: SiteName
@@ -230,7 +231,9 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /`apogee standby switch` to make this site the primary/,
     (history) => {
       const { primary } = history.scene
-      if (!hasOnlyStandbys(history)) return history.switchTo(primary, false)
+      // The refusal names --accept-loss, which the operator adds if waiting does not help.
+      if (!hasOnlyStandbys(history))
+        return history.switchTo(primary, ++history.advisedSwitches > PLANNED_TRIES)
       return history.switchTo(primary === 'a' ? 'b' : 'a', true)
     },
   ],

@@ -20,6 +20,7 @@ export class History {
   readonly keepsMaster: boolean
   /** The broker names whose standby the operator has promoted in order to keep the standby's log. */
   readonly switchedNames: Set<string> = new Set()
+  advisedSwitches = 0
 
   constructor(scene: Scene, keepsMaster: boolean) {
     this.scene = scene
