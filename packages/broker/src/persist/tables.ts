@@ -141,7 +141,7 @@ export function offsetEntries(
   })
 }
 
-/** Returns a `takeRewind` that compares the progress with that of its last call. The first call knows none, and returns true. */
+/** Returns a `takeRewind` that compares the progress with that of its last call. The first call returns true. */
 function rewindCheck<T>(read: () => T, stillHolds: (before: T, now: T) => boolean): () => boolean {
   let last: T | null = null
   return () => {

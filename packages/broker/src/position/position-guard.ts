@@ -17,7 +17,6 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import type { Role } from '../config/role.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { MissingLog } from '../persist/missing-log.ts'
-import type { ReplicaState } from '../replication/replica-state.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { FirstPulls } from './first-pulls.ts'
 import { type LogBreak, type LogBreaks, QueueReader } from './log-breaks.ts'
@@ -26,8 +25,8 @@ import type { OffsetLookups } from './offset-lookups.ts'
 import { RecreatedTopics } from './recreated-topics.ts'
 
 /**
- * In QUERY_CONSUMER_OFFSET, asks a slave which offsets it has served to the group. The value is the log offset of the topic's
- * last deletion. In the response: `from,to`.
+ * In QUERY_CONSUMER_OFFSET, asks a slave which offsets it has served to the group. The value is the log offset of the
+ * topic's last deletion. In the response: `from,to`.
  */
 export const SERVED_FIELD = 'served'
 /** In QUERY_CONSUMER_OFFSET, asks a leader to check `offset,finished`. In the response: the result of `check`. */
@@ -50,7 +49,7 @@ export interface PositionGuardDeps {
   firstPulls: FirstPulls
   replicas: Pick<RemotingClient, 'invoke'>
   role: Role
-  replicaState: Pick<ReplicaState, 'standingAt'>
+  replicaState: { standingAt(offset: number): 'beyond' | 'behind' | 'unknown' }
   replicaAddresses: () => Promise<string[]>
 }
 

@@ -185,7 +185,7 @@ function prepareAsMaster(
   return true
 }
 
-/** Whether a hole after the last record of the queue can have held the first records of a new queue, up to `queueOffset`. */
+/** Whether a hole after the queue's last record can have held the first records of a new queue, up to `queueOffset`. */
 function mayBeRecreatedInHole(queue: ConsumeQueue, queueOffset: number): boolean {
   const { from, to } = queue.context.lastHole
   if (queueOffset >= queue.end || queueOffset * RECORD_MIN_SIZE >= to - from) return false

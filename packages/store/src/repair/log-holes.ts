@@ -49,7 +49,7 @@ export class LogHoles {
   /** The end of the first hole in the file, which can also list repaired ones. */
   private firstSavedEnd: number
   private expiring: Promise<void> = Promise.resolve()
-  /** By the start of a file: when its holes were first found, and when it may be searched again. Each replica can wait at another file. */
+  /** By the start of a file: when its holes were first found, and when it may be searched again. */
   private readonly searches = new Map<number, { foundMs: number; againMs: number }>()
   private isChecking = false
   /** The offset of a read that has failed during the check under way; −1 without one. */

@@ -48,7 +48,7 @@ export class GroupChanges implements MasterService {
     const { deleted, fenceLog, log, offsets, repairs } = this.deps
     if (fenceLog.hasLostUnapplied && !offsets.isHandWritten)
       this.discardOffsetsOfTopicsAfter(fenceLog.firstUnappliedPosition())
-    // Apache's broker and earlier versions write no fence, so nothing shows whether a reverted table predates their deletions.
+    // Apache's broker and earlier versions write no fence, so a reverted table may predate any of their deletions.
     if (repairs.stateOf('consumerOffset') === 'reverted')
       for (const [topic, end] of deleted.entries())
         if (!fenceLog.hasFenceAt(end)) this.discardOffsets(topic)
