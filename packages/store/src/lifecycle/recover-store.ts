@@ -175,10 +175,8 @@ export function recoverStore(
   // A damaged last file may also have had records behind the checkpoint.
   const isEndUnknown = crashed || own === null
   const mayBeShort = isEndUnknown && ofFiles.some(([, to]) => to >= (own?.dispatchedThrough ?? 0))
-  // The checksums do not cover the records after the checkpoint.
-  const hasUnknownEnds = ofFiles.some(([, to]) => crashed && to > (own?.dispatchedThrough ?? 0))
-  const lacksBounds =
-    own?.lacksQueueBounds ?? ((!areLoaded || hasUnknownEnds) && hasReplicas(options, deps))
+  const areEndsKnown = areLoaded && !(crashed && isBeyondCheckpoint(ofFiles, own))
+  const lacksBounds = own?.lacksQueueBounds ?? (!areEndsKnown && hasReplicas(options, deps))
   const isDamaged = missing.length + ofFiles.length > 0
   return {
     ...recovered,
@@ -196,6 +194,14 @@ export function recoverStore(
     missing,
     ofFiles: below(ofFiles, recovered.end),
   }
+}
+
+/** Whether the ranges may have had records that the checksums of the queues do not cover. */
+function isBeyondCheckpoint(
+  ranges: readonly LogRange[],
+  own: ApogeeCheckpointValues | null,
+): boolean {
+  return ranges.some(([, to]) => to > (own?.dispatchedThrough ?? 0))
 }
 
 function loadLastRun(parts: StoredParts): {
