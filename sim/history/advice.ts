@@ -231,9 +231,9 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /`apogee standby switch` to make this site the primary/,
     (history) => {
       const { primary } = history.scene
-      // The refusal names --accept-loss, which the operator adds if waiting does not help.
-      if (!hasOnlyStandbys(history))
-        return history.switchTo(primary, ++history.advisedSwitches > PLANNED_TRIES)
+      // The refusal names --accept-loss, which the operator adds if nothing else helps.
+      if (++history.advisedSwitches > PLANNED_TRIES) return history.switchTo(primary, true)
+      if (!hasOnlyStandbys(history)) return history.switchTo(primary, false)
       return history.switchTo(primary === 'a' ? 'b' : 'a', true)
     },
   ],

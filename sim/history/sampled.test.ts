@@ -1,0 +1,323 @@
+// Histories that sampling has found, most of them with several faults. See scripts.test.ts.
+import { describe } from 'node:test'
+import { history } from './script.ts'
+
+describe('a master rewinds its groups when an unknown slave provides a lost message', () => {
+  history('async', 'alone', [
+    'restore the backup on a0',
+    'flip a bit in the middle message of a0',
+    'consume',
+  ])
+})
+
+describe('an offset table from before a deletion is not taken for a hand-written one', () => {
+  history(
+    'masters+standby',
+    'aged',
+    ['delete apogee.tables of a0', 'put back the older config/consumerOffset.json of a0'],
+    { seed: 23499, keepsMaster: false },
+  )
+})
+
+describe('consumers are rewound when a leader reuses the offsets of lost messages', () => {
+  history(
+    'raft',
+    'degraded',
+    ['send', 'kill a0', 'put back the older commitlog of a0', 'delete commitlog of a2'],
+    { seed: 23168, keepsMaster: false },
+  )
+})
+
+describe("a master's older offset table does not revive the offsets of a recreated topic", () => {
+  history(
+    'async+standby',
+    'aged',
+    ['kill site a', 'put back the older config/consumerOffset.json of a0', 'start a1'],
+    { seed: 23789 },
+  )
+})
+
+describe('repaired records behind a lost one are added to their queue', () => {
+  history(
+    'raft',
+    'aged',
+    [
+      'check the store of a1',
+      'delete apogee.checkpoint of a0',
+      'put back the older commitlog of a0',
+    ],
+    { seed: 24056 },
+  )
+})
+
+describe('consumers are rewound when returned log files begin with a damaged record', () => {
+  history(
+    'masters',
+    'aged',
+    ['flip a bit in the first message of a1', 'unmount the log of a1', 'consume'],
+    { seed: 24758, keepsMaster: false },
+  )
+})
+
+describe('records that a repair copies from a diverged log are served', () => {
+  history(
+    'async',
+    'promoted',
+    [
+      'roll a1 back to its snapshot',
+      'send',
+      'put back the older config of a1',
+      'put back the older commitlog of a1',
+    ],
+    { seed: 24964 },
+  )
+})
+
+describe('a group that skips a message before its range counts as lost is rewound', () => {
+  history('async', 'degraded', [
+    'delete config of a0',
+    'misdirect a write to the middle message of a0',
+  ])
+})
+
+describe('a slave reuses the queue offset of a record that a repair has replaced', () => {
+  history('async', 'promoted', ['delete the middle log file of a0', 'roll a1 back to its snapshot'])
+})
+
+describe('consumers that have read a deleted topic at a slave that missed its recreation are rewound', () => {
+  history('sync', 'alone', ['recreate the topic', 'send', 'send', 'stop a0', 'start a1'], {
+    seed: 28026,
+    keepsMaster: false,
+  })
+  const lagging = [
+    'recreate the topic',
+    'send',
+    'consume',
+    'send',
+    'send',
+    'send',
+    'stop a0',
+    'start a1',
+    'consume',
+  ]
+  history('sync', 'alone', lagging)
+  history('async', 'alone', [...lagging, 'stop a1', 'start a0', 'consume'])
+})
+
+describe('a queue that was deleted and recreated inside a repaired range has the new messages', () => {
+  history(
+    'async',
+    'aged',
+    ['kill a0', 'put back the older config of a1', 'put back the older commitlog of a1'],
+    { seed: 28324, keepsMaster: false },
+  )
+})
+
+describe('a consumer is rewound when both the master and its slave were restored', () => {
+  history(
+    'async',
+    'aged',
+    ['send', 'stop a1', 'restore the backup on a1', 'stop a0', 'roll a0 back to its snapshot'],
+    { seed: 28720, keepsMaster: false },
+  )
+})
+
+describe('a replayed control record does not restore the offsets of a deleted topic', () => {
+  history(
+    'witness',
+    'aged',
+    [
+      'kill a1',
+      'restart a0, and consume while reads of its commitlog hang',
+      'put back the older consumequeue of a0',
+      'put back the older commitlog of a0',
+      'put back the older config/consumerOffset.json of a1',
+    ],
+    { seed: 29026 },
+  )
+})
+
+describe('a replica serves a recreated topic whose first message is in a hole', () => {
+  history(
+    'single+standby',
+    'after a disaster',
+    ['unmount the log of b0', 'recreate the topic', 'send'],
+    { seed: 30025, keepsMaster: false },
+  )
+})
+
+describe('an offset table from before a lost deletion record causes no skip', () => {
+  history(
+    'masters',
+    'aged',
+    ['put back the older commitlog of a1', 'send', 'put back the older config of a1'],
+    { seed: 30554 },
+  )
+})
+
+describe('queues that are deleted while the log is unmounted keep their ends', () => {
+  history(
+    'single',
+    'aged',
+    ['unmount the log of a0', 'delete consumequeue, checkpoint, abort of a0', 'send'],
+    { seed: 32268 },
+  )
+})
+
+describe('an emptied store reports no loss after an interrupted start', () => {
+  history(
+    'async+standby',
+    'alone',
+    ['kill the next start of a0 after save 1', 'start a1', 'empty the test cluster'],
+    { seed: 31577, keepsMaster: false },
+  )
+})
+
+describe('accept-loss works while a queue is being rebuilt', () => {
+  history(
+    'witness',
+    'degraded',
+    [
+      'kill a0',
+      "give a0 a copy of its peer's store",
+      'put back the older consumequeue of a0',
+      'kill a2',
+      'flip a bit in the last message of a0',
+    ],
+    { seed: 31030 },
+  )
+})
+
+describe("a standby that has lost its tables keeps a recreated topic's messages", () => {
+  history('single+standby', 'after a disaster', ['recreate the topic', 'delete config of b0'], {
+    seed: 31753,
+  })
+})
+
+describe('a repair replaces the units of a deleted topic', () => {
+  history(
+    'async+standby',
+    'aged',
+    [
+      'restart a0',
+      'send',
+      'kill a0',
+      'put back the older commitlog of a0',
+      'put back the older config of a0',
+    ],
+    { seed: 31841, keepsMaster: false },
+  )
+})
+
+describe('a standby is not truncated inside a record', () => {
+  history(
+    'sync+standby',
+    'switched',
+    ['roll b0 back to its snapshot', 'promote a1', 'roll a1 back to its snapshot'],
+    { seed: 32107 },
+  )
+})
+
+describe('consumers are rewound to a returned log even after config/ was deleted', () => {
+  history('single', 'filled', ['unmount the log of a0', 'consume', 'delete config of a0'], {
+    seed: 41064,
+    keepsMaster: false,
+  })
+})
+
+describe('a repair adds no unit of a deleted topic to the end of the new queue', () => {
+  history('raft', 'degraded', ['delete commitlog of a1', 'recreate the topic', 'send'], {
+    seed: 41840,
+  })
+})
+
+describe('consumers are rewound after the record of a loss was reverted', () => {
+  history(
+    'single',
+    'filled',
+    ['consume', 'roll a0 back to its snapshot', 'put back the older config of a0', 'send'],
+    { seed: 42600, keepsMaster: false },
+  )
+})
+
+describe('a replica follows a master that reuses the offset of a damaged message', () => {
+  history(
+    'single+standby',
+    'aged',
+    [
+      'give a0 an empty volume',
+      'stop b0',
+      'roll b0 back to its snapshot',
+      'flip a bit in the middle message of b0',
+    ],
+    { seed: 42649, keepsMaster: false },
+  )
+})
+
+describe('a member does not pad a returned log file whose rest the others have', () => {
+  history(
+    'raft+standby',
+    'switched',
+    [
+      'stop a0',
+      'unmount the log of a0',
+      'switch to a with loss',
+      'recreate the topic',
+      'start a0',
+      'shorten the retention of the master',
+    ],
+    { seed: 45765, keepsMaster: false },
+  )
+})
+
+describe('a leader repairs its log from the followers that wait for it', () => {
+  history(
+    'raft',
+    'degraded',
+    ['send', 'kill a2', 'delete the middle log file of a2', 'delete commitlog of a0'],
+    { seed: 46148, keepsMaster: false },
+  )
+})
+
+describe('a deletion whose control record is lost reaches the other members', () => {
+  history('witness', 'aged', ['stop a0', 'recreate the topic', 'delete commitlog of a1'], {
+    seed: 48118,
+    keepsMaster: false,
+  })
+})
+
+describe('a crashed master without its log waits for the ends of its queues', () => {
+  history(
+    'sync',
+    'alone',
+    ['kill a0', 'roll a0 back to its snapshot', 'unmount the log of a0', 'start a0', 'send'],
+    { seed: 50286, keepsMaster: false },
+  )
+})
+
+describe('an offset table from before a deletion on Apache causes no skip', () => {
+  history(
+    'masters',
+    'filled',
+    ['delete the topic on Apache', 'send', 'put back the older config/consumerOffset.json of a0'],
+    { seed: 51926, keepsMaster: false },
+  )
+})
+
+describe('consumers are rewound to the fork of a diverged slave', () => {
+  history(
+    'sync',
+    'filled',
+    ['cut the links of a1', 'give a0 an empty volume', 'send', 'stop all'],
+    { seed: 51954 },
+  )
+})
+
+describe('files that are still missing after others have returned are reported', () => {
+  history(
+    'single',
+    'filled',
+    ['unmount the log of a0', 'stop all', 'mount the log of a0', 'delete the first log file of a0'],
+    { seed: 52476, keepsMaster: false },
+  )
+})
