@@ -30,6 +30,7 @@ class Scene {
   readonly calls: string[] = []
   readonly events: { event: string }[] = []
   readonly deletions = new Map<string, number>()
+  readonly loggedDeletions = new Map<string, number>()
   readonly store = {
     options: { ...messageStoreDefaults, root: '/store', commitLogFileSize: 4096 },
     replication: { minOffset: 0, appended: 500 },
@@ -101,6 +102,7 @@ class Scene {
         entries: () => this.deletions,
         fit: (end: number) => add(`fit deletions to ${end}`),
       },
+      loggedDeletions: { topics: this.loggedDeletions },
       deletedGroups: { clear: () => add('clear deleted groups') },
       logBreaks: { addFork: (at: number) => add(`fork at ${at}`) },
       slaveOffsets: { clear: () => add('clear held offsets'), among: () => [] },
@@ -141,6 +143,8 @@ test('the facts include the role, the latest deletion and the age of the log', (
   it.store.lastStoreTimestamp = 1000
   const { ageMs, lastDeletionAt } = logFactsOf(it.deps, WALL_MS)
   deepEqual([ageMs, lastDeletionAt], [8000, 400])
+  it.loggedDeletions.set('c', 450)
+  deepEqual(logFactsOf(it.deps, WALL_MS).lastDeletionAt, 450)
 })
 
 for (const role of ['slave', 'standby'] as const) {
