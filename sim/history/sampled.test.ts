@@ -1,5 +1,7 @@
 // Histories that sampling has found, most of them with several faults. See scripts.test.ts.
-import { describe } from 'node:test'
+import { equal, match } from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { runPlan } from './run.ts'
 import { history } from './script.ts'
 
 describe('a master rewinds its groups when an unknown slave provides a lost message', () => {
@@ -286,13 +288,19 @@ describe('a deletion whose control record is lost reaches the other members', ()
   })
 })
 
-describe('a crashed master without its log waits for the ends of its queues', () => {
-  history(
-    'sync',
-    'alone',
-    ['kill a0', 'roll a0 back to its snapshot', 'unmount the log of a0', 'start a0', 'send'],
-    { seed: 50286, keepsMaster: false },
-  )
+test('a crashed master without its log accepts no message until its slave returns', async () => {
+  const steps = [
+    'kill a0',
+    'roll a0 back to its snapshot',
+    'unmount the log of a0',
+    'start a0',
+    'send',
+  ]
+  const lines: string[] = []
+  const plan = { seed: 50286, keepsMaster: false, layout: 'sync', from: 'alone', steps } as const
+  const { breach } = await runPlan(plan, (line) => lines.push(line))
+  equal(breach, null)
+  match(lines.join('\n'), /a0 refuses to start: STORE_REPAIR_PENDING/)
 })
 
 describe('an offset table from before a deletion on Apache causes no skip', () => {
