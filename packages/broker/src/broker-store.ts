@@ -10,6 +10,7 @@ import type { MemoryServices } from './broker-memory.ts'
 import { clientOptions, storeOptions } from './broker-options.ts'
 import { STARTING } from './broker-retention.ts'
 import { loadTable, loadTables, type TableDeps, type TableFiles } from './broker-tables.ts'
+import { isAcknowledged } from './config/acknowledged-losses.ts'
 import { raftFolder } from './config/raft-group.ts'
 import { DecodeGuard } from './delivery/decode-guard.ts'
 import { checkRaftState } from './handover/apache-replica.ts'
@@ -107,6 +108,8 @@ export function openStore(
     keepsApacheMark,
     deletedEnd: (topic) => memory.deleted.endOf(topic),
     ...missingLog.hooks(isMaster, () => isReplicated(role())),
+    // An acknowledgement ends the wait for a slave that is down, but that slave may have a copy.
+    mayReturn: (offset) => isMaster && isAcknowledged(config.values.acknowledgedLosses, offset),
     ...raftHooks,
   })
   // A Raft group repairs the other tables from a snapshot, but snapshots do not include the deleted topics.

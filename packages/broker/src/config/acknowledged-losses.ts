@@ -6,3 +6,7 @@ export function acknowledgedRanges(text: string): { from: number; to: number }[]
   })
   return ranges.every(({ from, to }) => from < to) ? ranges : null
 }
+
+export function isAcknowledged(text: string, offset: number): boolean {
+  return (acknowledgedRanges(text) ?? []).some(({ from, to }) => from <= offset && offset < to)
+}

@@ -13,7 +13,7 @@ import {
 } from '@apogee/protocol'
 import type { RemotingClient, Response } from '@apogee/remoting'
 import type { FetchCopy, MessageStore } from '@apogee/store'
-import { acknowledgedRanges } from '../config/acknowledged-losses.ts'
+import { isAcknowledged } from '../config/acknowledged-losses.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
@@ -111,8 +111,7 @@ export class RecordCopies {
   }
 
   private isGivenUp(offset: number): boolean {
-    const acknowledged = acknowledgedRanges(this.config.values.acknowledgedLosses) ?? []
-    return acknowledged.some(({ from, to }) => from <= offset && offset < to)
+    return isAcknowledged(this.config.values.acknowledgedLosses, offset)
   }
 
   /** Asks one replica after the other. `silent` counts those that may have a copy, but have not answered. */

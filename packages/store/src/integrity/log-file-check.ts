@@ -29,7 +29,7 @@ const IDLE_POLL_MS = 5
 /** How long the damage report lists lost files after the log has dropped them. */
 const DROPPED_LISTED_MS = 3_600_000
 
-interface LogFileCheckDeps extends Pick<LossDeps, 'beforeLoss'> {
+interface LogFileCheckDeps extends Pick<LossDeps, 'beforeLoss' | 'mayReturn'> {
   options: MessageStoreOptions
   disk: Disk
   clock: Clock
@@ -324,7 +324,7 @@ export class LogFileCheck {
     const [first, to] = repairs.missing[0] ?? [-1, 0]
     const end = this.recreatedEnd(to)
     if (from > files.minOffset || first !== files.minOffset || end === first) return
-    if (repairs.isPending(first, end)) return
+    if (repairs.isPending(first, end) || this.deps.mayReturn?.(first) === true) return
     // The files may have returned meanwhile. The next attempt of the repair then finds their records.
     files.closeReaders()
     if (files.fileStarts().some((start) => start < end && storeTimeNow(files, start) >= 0)) return
