@@ -4,6 +4,7 @@ import { proxyHeaderOptions } from '@apogee/ha/peer-filter'
 import type { HandlerRegistry, RemotingServer, RemotingServerOptions } from '@apogee/remoting'
 import type { BrokerDeps } from './broker-deps.ts'
 import { clientOptions } from './broker-options.ts'
+import { rewindAsLeader } from './broker-rewind.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { ClientPort } from './replication/client-port/client-port.ts'
 import { PollRestarts } from './replication/client-port/poll-restarts.ts'
@@ -11,7 +12,8 @@ import { relayHandler } from './replication/client-port/relay-handler.ts'
 import { RequestForwarder } from './replication/raft/request-forwarder.ts'
 import { RoleChanges, type RoleChangesDeps } from './replication/raft/role-changes.ts'
 
-export interface RaftPortsDeps extends Omit<RoleChangesDeps, 'clock' | 'forwarder'> {
+export interface RaftPortsDeps
+  extends Omit<RoleChangesDeps, 'clock' | 'forwarder' | 'rewindReturned'> {
   services: BrokerServices
   /** The handlers and the server of the main port. */
   registry: HandlerRegistry
@@ -34,7 +36,9 @@ export function raftPorts(deps: RaftPortsDeps, brokerDeps: BrokerDeps): RaftPort
   const handlers = deps.handlers.map((one) => restarts.extend(one))
   const forwarding = { ...services, clock, log, member, handlers }
   const forwarder = new RequestForwarder(services.config, forwarding)
-  const roles = new RoleChanges({ ...deps, clock, forwarder, handlers })
+  const rewindReturned = (isOver: () => boolean): Promise<void> =>
+    rewindAsLeader(services, { clock, isOver, log, member })
+  const roles = new RoleChanges({ ...deps, clock, forwarder, handlers, rewindReturned })
   const isMember = (host: string): boolean => member.node.isAllowed(host)
   const isServing = (): boolean => roles.isServing
   registry.add(forwarder.handler, relayHandler({ isMember, isServing, server }))

@@ -122,6 +122,7 @@ function joinRaftGroup(
   const applied = (): number => store.watermarks.dispatched
   tables.open({
     store,
+    missingLog: base.missingLog,
     schedule,
     timers,
     origin: node.tables,

@@ -1,4 +1,5 @@
 import type { Logger } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import {
   ConsumerOffsetSerializeWrapper,
   DelayOffsetSerializeWrapper,
@@ -8,6 +9,7 @@ import {
 import type { BaseServices } from './broker-store.ts'
 import type { LogRange, SavedProgress } from './persist/missing-log.ts'
 import { decodeTable } from './persist/tables.ts'
+import type { RaftMember } from './replication/raft/raft-member.ts'
 import { entriesBelow } from './schedule/entries-below.ts'
 import { TimerProgress } from './timer/core/timer-progress.ts'
 
@@ -77,4 +79,35 @@ export async function rewindProgress(
     { event: 'log_files_returned', ...range },
     'A missing part of the commit log has returned; consumer groups, timers and delay levels that skipped its messages are rewound',
   )
+}
+
+interface LeaderDeps {
+  clock: Clock
+  log: Logger
+  member: Pick<RaftMember, 'tables'>
+  isOver: () => boolean
+}
+
+/**
+ * `rewindProgress` for a Raft leader whose services are stopped. It always records a break, because an earlier leader may
+ * have served consumers that keep their own offsets. A range is kept for the next term unless the rewind is committed.
+ */
+export function rewindAsLeader(
+  base: BaseServices,
+  { clock, isOver, log, member }: LeaderDeps,
+): Promise<void> {
+  const { files, logBreaks, missingLog, store } = base
+  const requireLead = (): void => {
+    if (isOver()) throw new Error('this member lost the leadership during the rewind')
+  }
+  return missingLog.takeReturned(store, async (range, saved) => {
+    requireLead()
+    await rewindProgress(base, range, saved, log)
+    requireLead()
+    // The break comes last, because it makes the other members forget the range.
+    logBreaks.addLoss(range.from, clock.wallMs())
+    member.tables.restartSnapshot()
+    const error = await files.logBreaks.saveSoon()
+    if (error !== null) throw error
+  })
 }

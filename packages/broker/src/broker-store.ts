@@ -66,6 +66,14 @@ export interface OpenedStore {
   committed: { ready: Ready }
 }
 
+function controlListenerOf(tables: RaftTables, snapshot: SnapshotPlace) {
+  return (body: Buffer, from: number, end: number, isRepaired = false): void => {
+    if (isRepaired) return tables.onRepairedRecord(body, from, end)
+    snapshot.onControlRecord(body, from)
+    tables.onControlRecord(body, from, end)
+  }
+}
+
 /** Opens and recovers the store. Throws what MessageStore.open throws. */
 export function openStore(
   memory: MemoryServices,
@@ -83,11 +91,7 @@ export function openStore(
   const raftTables = isRaft ? new RaftTables(memory, { clock, log }) : null
   const snapshot = new SnapshotPlace()
   const raftHooks = raftTables && {
-    control: (body: Buffer, from: number, end: number, isRepaired = false) => {
-      if (isRepaired) return raftTables.onRepairedRecord(body, from, end)
-      snapshot.onControlRecord(body, from)
-      raftTables.onControlRecord(body, from, end)
-    },
+    control: controlListenerOf(raftTables, snapshot),
     controlsKept: raftTables.savedBelow,
     controlsFrom: (): number => replayFrom(store, disk),
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
@@ -107,7 +111,7 @@ export function openStore(
     role,
     keepsApacheMark,
     deletedEnd: (topic) => memory.deleted.endOf(topic),
-    ...missingLog.hooks(isMaster, () => isReplicated(role())),
+    ...missingLog.hooks(isMaster || isRaft, () => isReplicated(role())),
     // An acknowledgement ends the wait for a slave that is down, but that slave may have a copy.
     mayReturn: (offset) => isMaster && isAcknowledged(config.values.acknowledgedLosses, offset),
     ...raftHooks,
@@ -129,7 +133,7 @@ export function openStore(
   const hasDropped = dropLaterDeletions(memory.deleted, store.configChecksums, { ...options, disk })
   const report = store.open(memory.deleted.entries())
   if (hasDropped) common.repairs.replace(earlyFiles.deleted.name)
-  if (!isMaster) missingLog.expire(Number.POSITIVE_INFINITY)
+  if (!isMaster && !isRaft) missingLog.expire(Number.POSITIVE_INFINITY)
   store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report }, 'The store is open and recovered')
   return {

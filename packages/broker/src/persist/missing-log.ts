@@ -1,4 +1,4 @@
-// While a master runs without a part of its commit log, consumers, timers, delay levels and transactions skip its
+// While a master or a Raft group lacks a part of its commit log, consumers, timers, delay levels and transactions skip its
 // messages. config/missingLog.json keeps the progress from before that, which is restored if the part returns:
 //
 //   {"ranges":[{"from":0,"to":1073741824}],"tables":{"consumerOffset":"<text>","delayOffset":…,"timerProgress":…},
@@ -53,13 +53,13 @@ export class MissingLog {
 
   /** Returns the store's callbacks; see LossDeps. While a replica may have a copy, readers wait instead of skipping. */
   hooks(
-    isMaster: boolean,
+    mayLead: boolean,
     hasReplicas: () => boolean,
   ): Pick<StoreDeps, 'afterReturn' | 'beforeLoss' | 'formerStart'> {
     return {
       formerStart: (logStart) => this.formerStart(logStart),
       beforeLoss: (ranges: readonly LogRange[], isFinal = false): void => {
-        if (isMaster && (isFinal || !hasReplicas())) this.add(ranges)
+        if (mayLead && (isFinal || !hasReplicas())) this.add(ranges)
       },
       afterReturn: (): void => {
         this.hasReturned = !this.isEmpty
@@ -68,7 +68,7 @@ export class MissingLog {
     }
   }
 
-  /** Calls `restart` when a repair has brought a range back, because only a starting broker can call `takeReturned`. */
+  /** Calls `restart` when a repair has brought a range back, because `takeReturned` must precede a master's services. */
   whenReturned(restart: () => void): void {
     this.onReturn = restart
     if (this.hasReturned) restart()
@@ -105,6 +105,15 @@ export class MissingLog {
     const start = this.formerStart(logStart)
     const left = this.ranges.filter(({ to }) => to > start)
     if (left.length < this.ranges.length) this.save(left)
+  }
+
+  /** Forgets the range around `position` and those that adjoin it, because a Raft leader has rewound the group to there. */
+  forgetAt(position: number): void {
+    let end = position
+    for (const { from, to } of this.ranges.toSorted((a, b) => a.from - b.from))
+      if (from <= end && end < to) end = to
+    const left = this.ranges.filter(({ from, to }) => to <= position || from >= end)
+    if (end > position) this.save(left)
   }
 
   /**

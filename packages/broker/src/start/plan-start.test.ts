@@ -29,13 +29,13 @@ const ALWAYS: readonly StartStep[] = [
   'recoverTopics',
   'recordStart',
   'importTimers',
-  'rewindReturned',
   'saveTimers',
   'saveState',
 ]
 const ofMaster = (before = '', after = ''): string =>
-  `forgetConversion giveUpRaftTables ${before} recoverTail giveUpRepairs ${after} advanceQueues boundOffsets recordRole foundReplicaSet`
-const ofSlave = (steps = ''): string => `forgetConversion giveUpRaftTables ${steps} recordRole`
+  `forgetConversion giveUpRaftTables ${before} recoverTail giveUpRepairs ${after} advanceQueues boundOffsets rewindReturned recordRole foundReplicaSet`
+const ofSlave = (steps = ''): string =>
+  `forgetConversion giveUpRaftTables ${steps} rewindReturned recordRole`
 const LOSS = 'markLoss saveLoss'
 
 /** The steps other than ALWAYS. */

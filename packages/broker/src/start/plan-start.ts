@@ -103,7 +103,8 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     recordStart: true,
     // Before rewindReturned, which lowers the timers' progress.
     importTimers: true,
-    rewindReturned: true,
+    // A Raft member does so when it leads.
+    rewindReturned: !isRaft,
     saveTimers: true,
     joinGroupOffsets: isRaft,
     // This overwrites wasSlave. A Raft member does so later, once its Raft state records the previous role.

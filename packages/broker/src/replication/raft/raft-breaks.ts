@@ -1,4 +1,5 @@
 import { inBatches } from '@apogee/base'
+import type { MissingLog } from '../../persist/missing-log.ts'
 import type { LogBreak, LogBreaks, ReaderRow } from '../../position/log-breaks.ts'
 import { type LostOffsetsDeps, lowerLostOffsets } from '../../position/lost-offsets.ts'
 import {
@@ -17,10 +18,10 @@ import {
  *     breaks-passed    readers that were at a valid position after a break, and that the next leader must not rewind
  */
 export function raftBreaks(
-  deps: LostOffsetsDeps & { logBreaks: LogBreaks },
+  deps: LostOffsetsDeps & { logBreaks: LogBreaks; missingLog: Pick<MissingLog, 'forgetAt'> },
   log: ControlLog,
 ): ReplicatedTable {
-  const { logBreaks: breaks, slaveOffsets } = deps
+  const { logBreaks: breaks, missingLog, slaveOffsets } = deps
   const unwritten: ReaderRow[] = []
   breaks.onPass = (row) => {
     if (log.isRecording()) unwritten.push(row)
@@ -46,6 +47,9 @@ export function raftBreaks(
           // The offsets of the leader's snapshot follow this record, and raise those that are lowered too far.
           if (last !== undefined && last.atMs !== breaks.all.at(-1)?.atMs)
             lowerLostOffsets(deps, [...slaveOffsets.all()], last.position)
+          // Otherwise this member would repeat the leader's rewind when it leads.
+          for (const { atMs, position } of all)
+            if (!breaks.all.some((known) => known.atMs === atMs)) missingLog.forgetAt(position)
           breaks.replace(all)
         },
       },

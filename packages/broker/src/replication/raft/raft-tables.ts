@@ -6,6 +6,7 @@ import type { RebalanceLockManager } from '../../clients/rebalance-lock-manager.
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { offsetSaveDelayMs } from '../../offset/save-delay.ts'
+import type { MissingLog } from '../../persist/missing-log.ts'
 import type { LogBreaks } from '../../position/log-breaks.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
@@ -58,6 +59,7 @@ interface Memory extends Omit<TopicRemoval, 'store'> {
 
 export interface RaftTablesDeps {
   store: MessageStore
+  missingLog: MissingLog
   schedule: ScheduleMessageService
   timers: TimerMessageService
   origin: RaftNode['tables']
@@ -173,7 +175,7 @@ export class RaftTables {
     // All replicated tables, in the order of a snapshot.
     const tables = [
       raftProgress(deps, log),
-      raftBreaks({ ...memory, store }, log),
+      raftBreaks({ ...memory, missingLog: deps.missingLog, store }, log),
       topics,
       earlier,
       new RaftSubscriptions(memory.groups, log),
@@ -356,6 +358,12 @@ export class RaftTables {
   /** On the master: writes a new snapshot soon if the last one begins below `offset`, where the log is to be deleted. */
   renewSnapshotBelow(offset: number): void {
     if (this.isLeading) this.snapshots!.renewBelow(offset)
+  }
+
+  /** On the master: begins a snapshot at once. Only snapshots replicate a new log break. */
+  restartSnapshot(): void {
+    this.snapshots!.invalidate()
+    this.appendProgress()
   }
 
   /** Must be called when the leader of the group may have changed. */

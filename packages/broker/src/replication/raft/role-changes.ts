@@ -5,6 +5,7 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followerId } from '../../config/raft-group.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
 import type { BrokerAddresses } from '../../name-servers/registration.ts'
+import type { MissingLog } from '../../persist/missing-log.ts'
 import { recoverTopics, type TopicRecoveryDeps } from '../../topic/topic-recovery.ts'
 import { forJoiningMember, forRole, install } from '../master-only.ts'
 import type { MasterServices } from '../master-services.ts'
@@ -27,6 +28,7 @@ interface RoleServices extends Omit<TopicRecoveryDeps, 'clock' | 'log'> {
   outer: BrokerOuterApi
   claim: { readonly hasMessages: boolean }
   masterServices: MasterServices
+  missingLog: MissingLog
   site: { readonly writes: { readonly isStopped: boolean; onChange: () => void } }
   stats: { restartRates(): void }
   fenceLog: { catchUpWithLog(isOver: () => boolean): Promise<void> }
@@ -40,6 +42,8 @@ export interface RoleChangesDeps {
   handlers: readonly Handler[]
   registries: readonly HandlerRegistry[]
   addresses: BrokerAddresses
+  /** Rewinds what has skipped lost messages that this member has again, unless the term is over. */
+  rewindReturned: (isOver: () => boolean) => Promise<void>
   log: Logger
   clock: Clock
 }
@@ -129,7 +133,7 @@ export class RoleChanges {
    */
   private async beginTerm(): Promise<void> {
     const { clock, log, member, services } = this.deps
-    const { config, masterServices, topics } = services
+    const { config, topics } = services
     const { term } = member.node
     await inSlices(clock, member.tables.awaitSweep())
     try {
@@ -152,10 +156,25 @@ export class RoleChanges {
     topics.dataVersion.next()
     member.tables.beginTerm()
     services.stats.restartRates()
+    await this.startServices(isOver)
+  }
+
+  /** The services stop again when a repair brings lost messages back, because a rewind changes their progress. */
+  private async startServices(isOver: () => boolean): Promise<void> {
+    const { masterServices, missingLog } = this.deps.services
+    if (!missingLog.isEmpty) await this.deps.rewindReturned(isOver)
+    if (isOver()) return
     masterServices.start()
     this.hasBegun = true
     this.serve()
     this.register()
+    missingLog.whenReturned(() => {
+      if (isOver() || !this.hasBegun) return
+      this.hasBegun = false
+      this.serve()
+      masterServices.stepDown()
+      void this.startServices(isOver)
+    })
   }
 
   private endTerm(): void {

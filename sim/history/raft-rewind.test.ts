@@ -1,0 +1,30 @@
+import { equal } from 'node:assert/strict'
+import { test } from 'node:test'
+import { runPlan } from './run.ts'
+
+/** Both data members give a range up, and consumers skip it. The unmounted volume of a1 still has it. */
+const SKIPPED = [
+  'stop a0',
+  'unmount the log of a1',
+  'start a0',
+  'misdirect a write to the middle message of a0',
+  'consume',
+]
+
+async function countRewinds(steps: readonly string[]): Promise<number> {
+  let rewinds = 0
+  const plan = { seed: 49_678, keepsMaster: false, layout: 'witness', from: 'aged', steps } as const
+  const { breach } = await runPlan(plan, (line) => {
+    if (line.includes('"log_files_returned"')) rewinds++
+  })
+  equal(breach, null)
+  return rewinds
+}
+
+test('a Raft group rewinds once when a new leader has messages that were skipped', async () => {
+  equal(await countRewinds(SKIPPED), 1)
+})
+
+test('a Raft group rewinds once when its leader repairs messages that were skipped', async () => {
+  equal(await countRewinds([...SKIPPED, 'stop a1', 'mount the log of a1']), 1)
+})
