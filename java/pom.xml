@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.apogee</groupId>
   <artifactId>apogee-java</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <packaging>pom</packaging>
   <description>Builds the JUnit library and its server. Run `npm run build:java` first.</description>
   <modules>

@@ -19,7 +19,7 @@
     <dependency>
       <groupId>io.apogee</groupId>
       <artifactId>apogee-junit</artifactId>
-      <version>0.9.0</version>
+      <version>0.10.0</version>
       <scope>test</scope>
     </dependency>
     <dependency>

@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.apogee</groupId>
   <artifactId>apogee-junit</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <description>Starts a broker for RocketMQ clients in a Java test.</description>
   <licenses>
     <license>

@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.apogee</groupId>
   <artifactId>apogee-server</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <packaging>pom</packaging>
   <description>The Apogee server with Node.js. The classifier names the platform.</description>
   <licenses>
