@@ -19,6 +19,7 @@ import {
 } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { LoopVolume } from '../faults/volume.ts'
 import { freePorts, mustRun, RunningProcess, temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
 import { writeConversion } from './conversion.ts'
@@ -441,6 +442,38 @@ async function sites(): Promise<void> {
   await switched(manifest)
 }
 
+/** Writes the backup of a primary that has a standby site. */
+async function siteBackup(): Promise<void> {
+  await reserveSitePorts()
+  const keep = Object.entries(KEEP).flatMap(([key, value]) => ['--set', `${key}=${value}`])
+  const flags = `--mode single --standby --base-port ${SITES_PORT}`.split(' ')
+  const running = await startSites(project, join(work, 'sites'), ...flags, ...keep)
+  const manifest = await fillOrders(await openShop(SITES[0].nameservers))
+  await untilCopied(...SITES)
+  const dir = join(work, 'site-backup')
+  mkdirSync(dir)
+  writeFileSync(join(dir, 'broker.conf'), confText({ brokerName: 'broker-a', ...KEEP }))
+  await command(project, SITES[0].nameservers, `backup -b broker-a --to ${join(dir, 'backup')}`)
+  await running.stop()
+  await save('site-backup', manifest)
+}
+
+/** Writes a store on exFAT, on which `Orders` has the usual place of `orders`. Needs root. */
+async function variants(): Promise<void> {
+  const volume = await LoopVolume.create('exfat', 256)
+  const dir = join(volume.path, 'variants')
+  mkdirSync(dir)
+  writeFileSync(join(dir, 'broker.conf'), confText({ brokerName: 'broker-a', ...KEEP }))
+  const { ports, running } = await serve(project, START, dir)
+  const shop = await openShop(`127.0.0.1:${ports.namesrv}`)
+  await send(shop.producer, 'Orders', 'other topic', 0)
+  const manifest = await fillOrders(shop)
+  await running.stop()
+  cpSync(dir, join(work, 'variants'), { recursive: true })
+  await volume.dispose()
+  await save('variants', manifest)
+}
+
 /** Promotes the standby while the primary is down. The fenced primary saves one message, which is then dismissed. */
 async function switched(manifest: Manifest): Promise<void> {
   const dir = join(work, 'switched')
@@ -466,6 +499,8 @@ for (const make of [
   repaired,
   founding,
   sites,
+  siteBackup,
+  variants,
   unmounted,
   rehearsal,
   conversion,

@@ -33,6 +33,7 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   '4498463': ['retries'],
   '59bcc0e': ['group'],
   '685d4bf': ['group'],
+  '7017947': ['site-backup', 'variants'],
   '7ef1592': ['group', 'waiting'],
   '9d76c82': ['cluster', 'embedded', 'killed', 'single'],
   '21e1877': [

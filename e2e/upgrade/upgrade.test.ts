@@ -333,6 +333,35 @@ for (const commit of writersOf('backup')) {
   })
 }
 
+for (const commit of writersOf('site-backup')) {
+  test(`a backup of a primary by ${commit} names its standby`, { timeout }, async (t) => {
+    t.after(endAllProcesses)
+    const [dir, manifest] = await unpackFixture(commit, 'site-backup')
+    const restore = new RunningProcess({
+      name: 'apogee restore',
+      command: process.execPath,
+      args: [apogeeBin, 'restore', join(dir, 'backup'), '--store', join(dir, 'store')],
+      logFile: join(dir, 'restore.out'),
+    })
+    equal((await restore.exited).code, 0)
+    match(readFileSync(restore.logFile, 'utf8'), /The broker had a standby/)
+    const { ports } = await serve(rootFolder, START, dir)
+    await assertHolds(`127.0.0.1:${ports.namesrv}`, 'orders', manifest)
+  })
+}
+
+for (const commit of writersOf('variants')) {
+  test(`a store that ${commit} has written on exFAT keeps its queues`, { timeout }, async (t) => {
+    t.after(endAllProcesses)
+    const [dir, manifest] = await unpackFixture(commit, 'variants')
+    const { ports } = await serve(rootFolder, START, dir)
+    const nameservers = `127.0.0.1:${ports.namesrv}`
+    await assertHolds(nameservers, 'orders', manifest)
+    deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
+    deepEqual(globSync('**/orders', { cwd: join(dir, 'store/consumequeue') }), ['variant.1/orders'])
+  })
+}
+
 for (const commit of writersOf('incident')) {
   describe(`the incident state written by ${commit}`, () => {
     after(endAllProcesses)
