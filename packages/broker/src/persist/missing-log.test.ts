@@ -51,3 +51,16 @@ test('the saved progress expires with the file that follows the missing ones', a
   await cluster.pass(5000)
   equal(master.simHost.disk.exists(SAVED), false)
 })
+
+test('a log that is still missing is reported by every start, until it returns', async () => {
+  const { master } = await withoutLog()
+  const reported = (): string[] => master.services.store.damageReport.open.map(({ kind }) => kind)
+  await master.stop()
+  await master.start()
+  deepEqual(reported(), ['log_file'])
+  await master.stop()
+  removeTree(master.simHost.disk, '/store/commitlog')
+  master.simHost.disk.rename('/volume', '/store/commitlog')
+  await master.start()
+  deepEqual(reported(), [])
+})

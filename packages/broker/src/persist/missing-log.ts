@@ -2,7 +2,7 @@
 // messages. config/missingLog.json keeps the progress from before that, which is restored if the part returns:
 //
 //   {"ranges":[{"from":0,"to":1073741824}],"tables":{"consumerOffset":"<text>","delayOffset":…,"timerProgress":…},
-//    "broadcasts":[["orders",0,6]]}
+//    "broadcasts":[["orders",0,6]],"absentBelow":1073741824}
 
 import type { Logger } from '@apogee/base'
 import { applyNow, type Disk } from '@apogee/env'
@@ -21,6 +21,13 @@ export interface LogRange {
 type QueuePosition = readonly [topic: string, queueId: number, offset: number]
 type SavedTables = Partial<Record<(typeof TABLES)[number], string>>
 
+interface SavedFile {
+  ranges: LogRange[]
+  tables: SavedTables
+  broadcasts?: QueuePosition[]
+  absentBelow?: number
+}
+
 export interface SavedProgress extends SavedTables {
   /** For each queue, the lowest offset from which a consumer without a committed offset may have skipped. */
   readonly broadcasts: readonly QueuePosition[]
@@ -34,6 +41,8 @@ export class MissingLog {
   private readonly path: string
   private readonly deps: { disk: Disk; log: Logger }
   private ranges: readonly LogRange[] = []
+  /** See LossDeps.absence. */
+  private absentBelow: number | undefined
   private readonly broadcasts = new Map<string, QueuePosition>()
 
   constructor(root: string, deps: MissingLog['deps']) {
@@ -41,7 +50,8 @@ export class MissingLog {
     this.path = `${this.folder}/missingLog.json`
     this.deps = deps
     this.attempt(() => {
-      const { broadcasts = [], ranges } = this.read()
+      const { absentBelow, broadcasts = [], ranges } = this.read()
+      this.absentBelow = absentBelow
       this.ranges = ranges.filter(({ from, to }) => from < to)
       for (const one of broadcasts) this.broadcasts.set(`${one[1]} ${one[0]}`, one)
     })
@@ -55,8 +65,16 @@ export class MissingLog {
   hooks(
     mayLead: boolean,
     hasReplicas: () => boolean,
-  ): Pick<StoreDeps, 'afterReturn' | 'beforeLoss' | 'formerStart'> {
+  ): Pick<StoreDeps, 'absence' | 'afterReturn' | 'beforeLoss' | 'formerStart'> {
     return {
+      absence: {
+        below: () => this.absentBelow,
+        record: (logStart): void => {
+          if (this.isEmpty || logStart === this.absentBelow) return
+          this.absentBelow = logStart
+          this.save(this.ranges)
+        },
+      },
       formerStart: (logStart) => this.formerStart(logStart),
       beforeLoss: (ranges: readonly LogRange[], isFinal = false): void => {
         if (mayLead && (isFinal || !hasReplicas())) this.add(ranges)
@@ -147,9 +165,9 @@ export class MissingLog {
     }
   }
 
-  private read(): { ranges: LogRange[]; tables: SavedTables; broadcasts?: QueuePosition[] } {
+  private read(): SavedFile {
     const text = this.textOf(this.path) ?? '{"ranges":[],"tables":{}}'
-    return JSON.parse(text) as ReturnType<MissingLog['read']>
+    return JSON.parse(text) as SavedFile
   }
 
   private save(ranges: readonly LogRange[], given?: SavedTables): void {
@@ -158,7 +176,8 @@ export class MissingLog {
       const tables = given ?? (this.ranges.length > 0 ? this.read().tables : this.currentTables())
       if (ranges.length === 0) this.broadcasts.clear()
       const broadcasts = [...this.broadcasts.values()]
-      const chunks = [Buffer.from(JSON.stringify({ ranges, tables, broadcasts }))]
+      const { absentBelow } = this
+      const chunks = [Buffer.from(JSON.stringify({ ranges, tables, broadcasts, absentBelow }))]
       const replacement = [
         { kind: 'replace', path: `${path}.tmp`, chunks },
         { kind: 'rename', path: `${path}.tmp`, to: path },

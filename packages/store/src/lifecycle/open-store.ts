@@ -5,7 +5,7 @@ import type { DamageReport } from '../damage-report.ts'
 import { prepareFolders } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { hasQueueFiles } from '../recovery/absent-log.ts'
-import { emptiedFiles, isEmptied } from '../recovery/plan-open.ts'
+import { type AbsentLog, emptiedFiles, isEmptied } from '../recovery/plan-open.ts'
 import { readStoreFacts } from '../recovery/store-facts.ts'
 import { checkRestoreEnded } from '../recovery/unfinished-restore.ts'
 import { prepareFiles } from './prepare-files.ts'
@@ -60,9 +60,9 @@ export function openStore(
     const parts = wireStore(stored, report, { ...recovered, lastStoreTimestamp }, failed)
     start(parts, recovered)
     // A log that is gone together with its queues was deleted on purpose.
-    if (absent !== null && hasQueueFiles(disk, options.root))
-      parts.fileCheck.reportAbsent(absent, parts.queues)
-    if ('returned' in report) reportStillAbsent(parts, deps)
+    if (absent !== null && hasQueueFiles(disk, options.root)) reportAbsent(parts, deps, absent)
+    else if ('returned' in report || deps.absence?.below() === parts.files.minOffset)
+      reportStillAbsent(parts, deps)
     parts.reads.hung.isServing = true
     return parts
   } catch (error) {
@@ -71,12 +71,17 @@ export function openStore(
   }
 }
 
-/** Only some of the missing files may have returned. */
-function reportStillAbsent({ fileCheck, files, queues }: OpenStore, deps: StoreDeps): void {
+function reportAbsent({ fileCheck, queues }: OpenStore, deps: StoreDeps, absent: AbsentLog): void {
+  fileCheck.reportAbsent(absent, queues)
+  deps.absence?.record(absent.to)
+}
+
+/** Reports the files that an earlier start has missed, and that have not returned. */
+function reportStillAbsent(parts: OpenStore, deps: StoreDeps): void {
+  const { files } = parts
   const to = files.minOffset
   const from = deps.formerStart?.(to) ?? to
-  if (from < to)
-    fileCheck.reportAbsent({ file: files.pathOf(files.startOf(from)), from, to }, queues)
+  if (from < to) reportAbsent(parts, deps, { file: files.pathOf(files.startOf(from)), from, to })
 }
 
 /**
