@@ -54,6 +54,7 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   e4b3534: ['backup'],
   f225b92: ['operated', 'retries'],
   '46e33ef': ['unmounted'],
+  '99be985': ['unmounted'],
   e187f9f: ['founding', 'repaired', 'standby', 'switched'],
 }
 
