@@ -14,7 +14,7 @@ import { watchThreads } from '../measure/thread-usage.ts'
 import { rowOf, type Samples } from '../report/result.ts'
 import { type BenchOptions, ONLY_APOGEE, type Outcome, type Scenario } from './scenario.ts'
 
-const COMMITS: Readonly<Record<string, string>> = { ...RELEASES, '0.9.0': 'd9c2e997' }
+const COMMITS: Readonly<Record<string, string>> = RELEASES
 const FILLER: Topic = { name: 'Filler', queues: 4 }
 /** The number of later messages that evict a backlog from the broker's memory. */
 const NEWER_MESSAGES = 40_000

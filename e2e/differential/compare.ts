@@ -2,8 +2,13 @@
 import type { Observations } from '../programs/driver.ts'
 
 /** The commits of the earlier releases that are compared. */
-export const RELEASES = { '0.6.0': '86bc4c90', '0.7.0': 'b8edac1d', '0.8.0': '4a54408d' } as const
-export const FIXED_SERVERS = ['apache', '0.6.0', '0.7.0', '0.8.0'] as const
+export const RELEASES = {
+  '0.6.0': '86bc4c90',
+  '0.7.0': 'b8edac1d',
+  '0.8.0': '4a54408d',
+  '0.9.0': 'd9c2e997',
+} as const
+export const FIXED_SERVERS = ['apache', '0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const
 export type FixedServer = (typeof FIXED_SERVERS)[number]
 export type Server = FixedServer | 'checkout'
 
