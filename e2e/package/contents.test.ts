@@ -55,7 +55,7 @@ for (const { name, folder, packed } of packages) {
 
     test('only what users need is inside', () => {
       const places =
-        /^(?:dist\/[\w-]+\.js|dist\/mod\.(?:mjs|d\.m?ts)|dist\/package\.json|dist\/types\/.+\.d\.ts|bin\/(?:\w+|apache-options)\.js|conf\/(?:[\w-]+\/)?[\w@-]+\.(?:conf|json|service)|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/
+        /^(?:dist\/[\w-]+\.js|dist\/mod\.(?:mjs|d\.m?ts)|dist\/package\.json|dist\/types\/.+\.d\.ts|bin\/(?:\w+|apache-options)\.js|conf\/(?:[\w-]+\/)?[\w@-]+\.(?:conf|json|service)|conf\/generate\/[\w@-]+\.(?:sh|timer)|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/
       deepEqual(
         packed.paths.filter((path) => !places.test(path)),
         [],
