@@ -24,7 +24,7 @@ function inside(script: string, downloads = false): string[] {
     'mount -t proc proc "$0/proc"',
     'mount --rbind /dev "$0/dev"',
     ...(downloads ? [] : ['ip link set lo up']),
-    'exec chroot "$0" env PATH=/usr/local/bin:/usr/bin HOME=/root sh -ec "exec 2>&1; $1"',
+    'exec chroot "$0" env -u APOGEE_BIN PATH=/usr/local/bin:/usr/bin HOME=/root sh -ec "exec 2>&1; $1"',
   ]
   const namespaces = ['--mount', '--pid', '--kill-child', ...(downloads ? [] : ['--net'])]
   return [...namespaces, 'sh', '-ec', setUp.join('\n'), root, script]
