@@ -9,7 +9,7 @@ import { temporaryFolder } from '../harness/processes.ts'
 import { FIXTURES, fixtures, unpack } from './stores.ts'
 
 for (const [commit, names] of Object.entries(FIXTURES)) {
-  for (const name of names.filter((one) => one !== 'backup')) {
+  for (const name of names.filter((one) => !one.endsWith('backup'))) {
     test(`store check finds no damage in ${name} of ${commit}`, async () => {
       const folder = temporaryFolder('store-check')
       await unpack(join(fixtures, commit, `${name}.tar.gz`), folder)
