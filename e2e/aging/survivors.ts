@@ -19,6 +19,7 @@ const BOUNDED = [
   'Puller.table',
   'RemotingServer.attributed',
   'RequestGuard.callers',
+  'TlsUpgrade.byTransport',
   // Allocated at the first use of a request code or counter.
   'LatencyHistogram.counts',
   'WindowCounter.rings',
