@@ -64,3 +64,14 @@ test('a log that is still missing is reported by every start, until it returns',
   await master.start()
   deepEqual(reported(), [])
 })
+
+test('a repaired range that a Raft leader has dealt with restarts no services', async () => {
+  const { missingLog } = (await withoutLog()).master.services
+  let restarts = 0
+  missingLog.whenReturned(() => restarts++)
+  missingLog.hooks(true, () => true).afterReturn!()
+  equal(restarts, 1)
+  missingLog.forgetAt(0)
+  missingLog.whenReturned(() => restarts++)
+  equal(restarts, 1)
+})

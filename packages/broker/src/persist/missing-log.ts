@@ -89,7 +89,7 @@ export class MissingLog {
   /** Calls `restart` when a repair has brought a range back, because `takeReturned` must precede a master's services. */
   whenReturned(restart: () => void): void {
     this.onReturn = restart
-    if (this.hasReturned) restart()
+    if (this.hasReturned && !this.isEmpty) restart()
   }
 
   /** Records that a broadcast consumer, or a group without an offset, is moved on from `offset`. */
