@@ -109,8 +109,9 @@ async function openShop(nameservers: string): Promise<Shop> {
 async function startBroker(
   name: string,
   conf: Record<string, string> = {},
+  parent: string = work,
 ): Promise<Shop & { running: RunningProcess }> {
-  const dir = join(work, name)
+  const dir = join(parent, name)
   mkdirSync(dir)
   writeFileSync(join(dir, 'broker.conf'), confText({ brokerName: 'broker-a', ...KEEP, ...conf }))
   const { ports, running } = await serve(project, START, dir)
@@ -420,15 +421,21 @@ async function founding(): Promise<void> {
   await save('founding', manifest)
 }
 
-/** Writes a cluster with a `standby` site, and then the same cluster after a switch. */
-async function sites(): Promise<void> {
-  const dir = join(work, 'standby')
+/** Starts two sites, and waits until the standby has copied the messages of `fillOrders`. */
+async function fillSites(dir: string): Promise<{ manifest: Manifest; running: RunningProcess }> {
   await reserveSitePorts()
   const keep = Object.entries(KEEP).flatMap(([key, value]) => ['--set', `${key}=${value}`])
   const flags = `--mode single --standby --base-port ${SITES_PORT}`.split(' ')
   const running = await startSites(project, dir, ...flags, ...keep)
   const manifest = await fillOrders(await openShop(SITES[0].nameservers))
   await untilCopied(...SITES)
+  return { manifest, running }
+}
+
+/** Writes a cluster with a `standby` site, and then the same cluster after a switch. */
+async function sites(): Promise<void> {
+  const dir = join(work, 'standby')
+  const { manifest, running } = await fillSites(dir)
   await until('the standby has the offsets', 60_000, () => {
     const offsets = readFileSync(
       join(dir, SITES[1].broker, 'store/config/consumerOffset.json'),
@@ -444,12 +451,7 @@ async function sites(): Promise<void> {
 
 /** Writes the backup of a primary that has a standby site. */
 async function siteBackup(): Promise<void> {
-  await reserveSitePorts()
-  const keep = Object.entries(KEEP).flatMap(([key, value]) => ['--set', `${key}=${value}`])
-  const flags = `--mode single --standby --base-port ${SITES_PORT}`.split(' ')
-  const running = await startSites(project, join(work, 'sites'), ...flags, ...keep)
-  const manifest = await fillOrders(await openShop(SITES[0].nameservers))
-  await untilCopied(...SITES)
+  const { manifest, running } = await fillSites(join(work, 'sites'))
   const dir = join(work, 'site-backup')
   mkdirSync(dir)
   writeFileSync(join(dir, 'broker.conf'), confText({ brokerName: 'broker-a', ...KEEP }))
@@ -461,15 +463,11 @@ async function siteBackup(): Promise<void> {
 /** Writes a store on exFAT, on which `Orders` has the usual place of `orders`. Needs root. */
 async function variants(): Promise<void> {
   const volume = await LoopVolume.create('exfat', 256)
-  const dir = join(volume.path, 'variants')
-  mkdirSync(dir)
-  writeFileSync(join(dir, 'broker.conf'), confText({ brokerName: 'broker-a', ...KEEP }))
-  const { ports, running } = await serve(project, START, dir)
-  const shop = await openShop(`127.0.0.1:${ports.namesrv}`)
+  const shop = await startBroker('variants', {}, volume.path)
   await send(shop.producer, 'Orders', 'other topic', 0)
   const manifest = await fillOrders(shop)
-  await running.stop()
-  cpSync(dir, join(work, 'variants'), { recursive: true })
+  await shop.running.stop()
+  cpSync(join(volume.path, 'variants'), join(work, 'variants'), { recursive: true })
   await volume.dispose()
   await save('variants', manifest)
 }
