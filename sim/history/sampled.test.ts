@@ -329,3 +329,12 @@ describe('files that are still missing after others have returned are reported',
     { seed: 52476, keepsMaster: false },
   )
 })
+
+describe('doctor reports a divergence that only the member with a damaged log can see', () => {
+  history(
+    'raft',
+    'filled',
+    ['stop a1', 'restore the backup on a1', 'put back the older commitlog of a1'],
+    { seed: 58376, keepsMaster: false },
+  )
+})

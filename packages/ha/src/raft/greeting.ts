@@ -60,6 +60,8 @@ export interface NodeGreeting extends LogGreeting {
   readonly startBefore?: number | undefined
   /** In the answer to a greeting: the part of the committed log that the other node has acknowledged to this one. */
   readonly acknowledged?: LogPlace | undefined
+  /** In the answer to a greeting: this node has found that both logs differ. Damage can hide that from the other one. */
+  readonly hasDiverged?: boolean | undefined
   /** dLegerBootstrap. */
   readonly bootstraps?: boolean
   /** Whether this node leads, or hears a leader. */

@@ -96,6 +96,10 @@ export class PeerLink {
   private announced: string | undefined | null = null
   /** Whether the other node was found to have another log, and has not connected with a fitting one since. */
   hasDivergedLog = false
+  /** Called when this node finds a divergence. The other node must then connect again, to learn of it. */
+  onDivergence: () => void = () => {}
+  /** The `pairKey` of the logs that this node itself has found to differ. */
+  private divergedPair: string | null = null
   /**
    * End of the messages that the other node must not lose (LogSummary.kept), if this node's log was too short to have
    * them when both greeted each other; else 0.
@@ -199,6 +203,16 @@ export class PeerLink {
     return 'unknown'
   }
 
+  /** Whether this node has found that its log differs from the one that `other` describes. */
+  divergesFrom(other: NodeGreeting): boolean {
+    return this.divergedPair === this.pairKey(other)
+  }
+
+  /** Identifies both logs. It changes when one of them is replaced, but not when one grows within its term. */
+  private pairKey({ log }: NodeGreeting): string {
+    return `${this.host.logVersion} ${log?.kept} ${log?.terms.at(-1)}`
+  }
+
   /** Connects anew, so that both nodes compare their logs again. */
   reconnect(): void {
     this.isOutdated = false
@@ -299,13 +313,20 @@ export class PeerLink {
   /** Ends the greeting with `proof` when the logs of both nodes can belong to one group. */
   private async compare(sent: Sent, other: NodeGreeting, proof: Buffer): Promise<void> {
     const { host, socket } = this
-    const refusal = await this.refusalOf(sent.greeting, other)
+    const differs = await host.logs.differs(sent.greeting, other)
+    const refusal =
+      differs || other.hasDiverged === true
+        ? logMismatch(sent.greeting, other)
+        : await this.refusalOf(sent.greeting, other)
     if (socket === null || socket !== this.socket) return
     // Part of this log may have been cut or replaced since the greeting was sent: connect again.
     if (sent.logVersion !== host.logVersion) return socket.destroy()
     this.hasDivergedLog = refusal !== null
     this.divergedAt = refusal?.code === LOG_DIFFERS.code ? other.clientAddress : null
     this.welcome = other
+    const isNew = differs && !this.divergesFrom(other)
+    this.divergedPair = differs ? this.pairKey(other) : null
+    if (isNew) this.onDivergence()
     if (refusal !== null) return this.fail(refusal.code, refusal.message)
     // A vote that waits to be sent may not say yet that a store is gone: connect again.
     if (host.admission.stores.hasForgotten(other)) return socket.destroy()
@@ -329,7 +350,6 @@ export class PeerLink {
   /** Resolves to the reason why the stores of both nodes cannot belong to one group; null: they can. */
   private async refusalOf(own: NodeGreeting, other: NodeGreeting): Promise<Refusal | null> {
     const { admission, logs } = this.host
-    if (await logs.differs(own, other)) return logMismatch(own, other)
     const refusal = admission.stores.haveMet(other) ? null : foreignStore(own, other)
     return refusal === null || (await logs.isSameAtEnd(other)) === true ? null : refusal
   }

@@ -37,7 +37,9 @@ interface PeerPortOptions {
   /** Whether this is another node of the group. */
   readonly isPeer: (id: NodeId) => boolean
   /** Returns this node's own connection to another node. */
-  readonly linkTo: (id: NodeId) => Pick<PeerLink, 'moved' | 'senderOf' | 'welcome'> | undefined
+  readonly linkTo: (
+    id: NodeId,
+  ) => Pick<PeerLink, 'divergesFrom' | 'moved' | 'senderOf' | 'welcome'> | undefined
 }
 
 /** The port on which the other nodes connect to send messages to this one. */
@@ -269,7 +271,8 @@ class PeerSession {
     const secret = this.host.trust.offer(hello.id, Buffer.from(hello.nonce, 'hex'))
     if (secret === null) return this.refuse('RAFT_PROOF_WRONG', `${own.id} has no ${SECRET_KEYS}`)
     const memory = this.host.admission.stores.memoryOf(hello.id)
-    const welcome = encodeGreeting({ ...own, ...about, ...memory })
+    const hasDiverged = this.options.linkTo(hello.id)?.divergesFrom(hello) || undefined
+    const welcome = encodeGreeting({ ...own, ...about, ...memory, hasDiverged })
     const greetings = { peer: hello, hello: bytes, welcome }
     this.greetings = greetings
     const proof = haProof(secret, 'accepting node', greetings)

@@ -170,6 +170,7 @@ export class Peers {
 
   private link(id: NodeId, address: string): void {
     const link = new PeerLink(id, () => this.endpointsOf(id, address), this.host)
+    link.onDivergence = () => this.port.leave(id)
     this.links.set(id, link)
     if (this.isStarted) link.connect()
   }
