@@ -75,3 +75,10 @@ test('a repaired range that a Raft leader has dealt with restarts no services', 
   missingLog.whenReturned(() => restarts++)
   equal(restarts, 1)
 })
+
+test('a follower remembers the part of a range that is still missing after a rewind', async () => {
+  const { missingLog } = (await withoutLog()).master.services
+  missingLog.forgetAt(100)
+  equal(missingLog.formerStart(100), 0)
+  equal(missingLog.formerStart(101), 101)
+})

@@ -125,12 +125,15 @@ export class MissingLog {
     if (left.length < this.ranges.length) this.save(left)
   }
 
-  /** Forgets the range around `position` and those that adjoin it, because a Raft leader has rewound the group to there. */
+  /** Forgets the missing part from `position` to its end, because a Raft leader has rewound the group to there. */
   forgetAt(position: number): void {
     let end = position
     for (const { from, to } of this.ranges.toSorted((a, b) => a.from - b.from))
       if (from <= end && end < to) end = to
-    const left = this.ranges.filter(({ from, to }) => to <= position || from >= end)
+    const left = this.ranges.flatMap(({ from, to }) => {
+      if (from >= end) return { from, to }
+      return from < position ? { from, to: Math.min(to, position) } : []
+    })
     if (end > position) this.save(left)
   }
 
