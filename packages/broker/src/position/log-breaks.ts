@@ -117,7 +117,7 @@ export class LogBreaks implements PersistedTable {
     if (this.lockId !== lockId || (isMaster && isStored(next))) this.onChange()
     this.lockId = lockId
     if (isMaster) this.current = next
-    if (isMaster || kind === 'loss') this.all = [...this.all, next].slice(-BREAKS_MAX)
+    if (isMaster || kind === 'loss') this.all = bounded([...this.all, next])
   }
 
   /** Records that a reader is at a valid position. */
@@ -210,4 +210,12 @@ export class LogBreaks implements PersistedTable {
 
 function isStored({ kind, position }: LogBreak): boolean {
   return kind === 'loss' || position === 0
+}
+
+/** Merges the two oldest breaks if there are too many, so that a reader from before both is still rewound far enough. */
+function bounded(all: LogBreak[]): LogBreak[] {
+  if (all.length <= BREAKS_MAX) return all
+  const [oldest, next, ...rest] = all as [LogBreak, LogBreak, ...LogBreak[]]
+  const fork = oldest.isFork === true ? { isFork: oldest.isFork } : {}
+  return [{ ...next, ...fork, position: oldest.position }, ...rest]
 }
