@@ -28,3 +28,7 @@ test('a Raft group rewinds once when a new leader has messages that were skipped
 test('a Raft group rewinds once when its leader repairs messages that were skipped', async () => {
   equal(await countRewinds([...SKIPPED, 'stop a1', 'mount the log of a1']), 1)
 })
+
+test('a Raft leader rewinds a group that had no offset before another leader skipped its messages', async () => {
+  equal(await countRewinds([...SKIPPED, 'start a1', 'stop a1']), 1)
+})

@@ -22,7 +22,7 @@ const NO_OFFSETS = '{"offsetTable":{}}'
 export async function rewindProgress(
   { files, logBreaks, offsets, schedule, store, timers, topics }: BaseServices,
   range: LogRange,
-  saved: SavedProgress,
+  saved: SavedProgress & { readonly unknownStart?: number },
   log: Logger,
 ): Promise<void> {
   const { consumerOffset = NO_OFFSETS, delayOffset = NO_OFFSETS, timerProgress = '{}' } = saved
@@ -43,7 +43,8 @@ export async function rewindProgress(
     const lag = isReviveTopic(topic) ? 1 : 0
     for (const [queueId, now] of Array.from(queues.entries())) {
       // A group without an offset may have chosen to start at the end, unless one is known to have pulled earlier.
-      const start = isSystem ? -lag : (pulledFrom.get(`${queueId} ${topic}`) ?? now)
+      const pulled = saved.unknownStart ?? pulledFrom.get(`${queueId} ${topic}`)
+      const start = isSystem ? -lag : (pulled ?? now)
       const then = committed.get(`${topic}@${group}`)?.get(queueId) ?? start
       const first = then < now ? firstSkipped(topic, queueId, then + lag) - lag : now
       if (first >= now) continue
@@ -90,7 +91,8 @@ interface LeaderDeps {
 
 /**
  * `rewindProgress` for a Raft leader whose services are stopped. It always records a break, because an earlier leader may
- * have served consumers that keep their own offsets. A range is kept for the next term unless the rewind is committed.
+ * have served consumers that keep their own offsets. For the same reason, it rewinds groups that had no offset before the
+ * loss. A range is kept for the next term unless the rewind is committed.
  */
 export function rewindAsLeader(
   base: BaseServices,
@@ -102,7 +104,7 @@ export function rewindAsLeader(
   }
   return missingLog.takeReturned(store, async (range, saved) => {
     requireLead()
-    await rewindProgress(base, range, saved, log)
+    await rewindProgress(base, range, { ...saved, unknownStart: 0 }, log)
     requireLead()
     // The break comes last, because it makes the other members forget the range.
     logBreaks.addLoss(range.from, clock.wallMs())
