@@ -1,3 +1,4 @@
+import { AssertionError } from '@apogee/base'
 import { breachOf, countKinds, type Outcome } from '../outcome.ts'
 import { History } from './history.ts'
 import { preparedStates } from './layouts.ts'
@@ -5,6 +6,8 @@ import type { Plan } from './plan.ts'
 import { finish, perform, possibleSteps } from './play.ts'
 import { Scene } from './scene.ts'
 import { stepsOf } from './steps.ts'
+
+const BUGS = [AssertionError, RangeError, ReferenceError, TypeError]
 
 /** The state after the last step, for the enumeration. */
 export interface Reached {
@@ -32,6 +35,16 @@ export async function runPlan(
     if (!knownStates.includes(state)) await finish(history)
   }
   scene.trace.onLine = onLine ?? null
-  const breach = await breachOf(scene, play())
+  let loggedBug: string | null = null
+  scene.trace.onLog = (fields) => {
+    loggedBug ??= bugIn(fields)
+  }
+  const breach = (await breachOf(scene, play())) ?? loggedBug
   return { breach, hash: scene.trace.digest(), counts: countKinds(kinds), ...reached }
+}
+
+/** Returns a violation if a server has caught and logged a programming error, such as a stack overflow. */
+export function bugIn(fields: object): string | null {
+  const { err, event } = fields as { err?: unknown; event?: string }
+  return BUGS.some((bug) => err instanceof bug) ? `bug: ${event} was logged with ${err}` : null
 }
