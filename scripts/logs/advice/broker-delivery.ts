@@ -35,7 +35,7 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   lite_topic_deletion_failed: DISK,
   offset_check_failed: DISK,
   offset_goes_back:
-    'Expected after a rebalance or seek. If it repeats, run `apogee group clients` and look for two consumers reading the same queue.',
+    'Expected after a rebalance or seek, and when the broker rewinds groups (`log_files_returned`). If it repeats, run `apogee group clients` and look for two consumers reading the same queue.',
   consumer_position_lost:
     'Expected after a [restore, power failure or slave promotion](../operating/recovery.md#consumers-that-were-ahead-of-the-log). Otherwise check that the broker is using the correct store. To move a group forward, use `apogee group reset-offset`.',
   group_start_failed: 'Check `err` and the disk.',
