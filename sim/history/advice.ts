@@ -318,6 +318,14 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
       startEmpty(history, { target: history.scene.server(`${site}${id}`).node.address }),
   ],
   [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
+  [
+    /if it keeps logging replica_stuck/,
+    async (history, finding) => {
+      // A replica may be stuck only inside a range that every copy has lost. Anywhere else, that is a failure.
+      if (history.scene.brokers.some(({ values }) => values.acknowledgedLosses))
+        await startEmpty(history, finding)
+    },
+  ],
 ]
 
 /** Runs `config check` and `store check` on a stopped server, and follows their advice. */

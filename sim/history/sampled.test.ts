@@ -338,3 +338,9 @@ describe('doctor reports a divergence that only the member with a damaged log ca
     { seed: 58376, keepsMaster: false },
   )
 })
+
+describe('doctor has a remedy for a replica whose log ends inside a lost range', () => {
+  const unmounts = ['a0', 'a1', 'a2'].map((name) => `unmount the log of ${name}`)
+  const later = ['consume', 'stop a2', 'check the store of a1', 'cut the links of a2']
+  history('raft', 'filled', ['stop all', ...unmounts, 'restart all', ...later], { seed: 113 })
+})

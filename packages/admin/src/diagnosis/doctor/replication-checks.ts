@@ -168,7 +168,7 @@ function checkSlave(replica: ReplicaStatus): Check {
   }
   if (state !== null && state !== 'following') return notFollowing(replica, target, state)
   const behind = lagBytes === null ? 'replication lag unknown' : `${bytesText(lagBytes)} behind`
-  const hint = `it lacks messages that its ${source} has: check its disk, and the network between the two`
+  const hint = `it lacks messages that its ${source} has: check its disk, and the network between the two; if it keeps logging replica_stuck, move its store aside and start it empty`
   if (inSync === false) {
     return warning(
       'replication',
