@@ -344,3 +344,12 @@ describe('doctor has a remedy for a replica whose log ends inside a lost range',
   const later = ['consume', 'stop a2', 'check the store of a1', 'cut the links of a2']
   history('raft', 'filled', ['stop all', ...unmounts, 'restart all', ...later], { seed: 113 })
 })
+
+describe('a consumer whose commit of a skip was lost is rewound', () => {
+  const unmounts = ['a0', 'a1', 'a2'].map((name) => `unmount the log of ${name}`)
+  const later = ['consume', 'restart a2', 'kill a2', 'consume', 'check the store of a1', 'start a2']
+  history('raft', 'filled', ['stop all', ...unmounts, 'restart all', ...later], {
+    seed: 413,
+    keepsMaster: false,
+  })
+})

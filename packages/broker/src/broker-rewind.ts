@@ -46,11 +46,12 @@ export async function rewindProgress(
       const pulled = saved.unknownStart ?? pulledFrom.get(`${queueId} ${topic}`)
       const start = isSystem ? -lag : (pulled ?? now)
       const then = committed.get(`${topic}@${group}`)?.get(queueId) ?? start
-      const first = then < now ? firstSkipped(topic, queueId, then + lag) - lag : now
-      if (first >= now) continue
-      if (first < 0) queues.delete(queueId)
-      else if (isSystem) offsets.commitOffset(group, topic, queueId, first)
-      else offsets.assignResetOffset(topic, group, queueId, first)
+      const first = firstSkipped(topic, queueId, Math.min(then, now) + lag) - lag
+      if (!Number.isFinite(first)) continue
+      // A consumer can have skipped messages beyond its committed offset, so it is reset even if that offset stays.
+      if (!isSystem) offsets.assignResetOffset(topic, group, queueId, Math.min(first, now))
+      else if (first < 0) queues.delete(queueId)
+      else if (first < now) offsets.commitOffset(group, topic, queueId, first)
     }
   }
 

@@ -40,6 +40,18 @@ test('a group that has skipped missing messages is rewound once when they return
   equal(master.simHost.disk.exists(SAVED), false)
 })
 
+test('a consumer that has not committed its skip is reset to its committed offset', async () => {
+  const { cluster, master } = await withoutLog()
+  await cluster.commit(master, 'slow', 'orders', 1)
+  await master.stop()
+  removeTree(master.simHost.disk, '/store/commitlog')
+  master.simHost.disk.rename('/volume', '/store/commitlog')
+  await master.start()
+  const { offsets } = master.services
+  equal(offsets.queryThenEraseResetOffset('orders', 'slow', 0), 1)
+  equal(offsets.hasOffsetReset('orders', 'fast', 0), false)
+})
+
 test('the saved progress expires with the file that follows the missing ones', async () => {
   const { cluster, master } = await withoutLog()
   const { store } = master.services
