@@ -353,3 +353,11 @@ describe('a consumer whose commit of a skip was lost is rewound', () => {
     keepsMaster: false,
   })
 })
+
+describe('a rewind reaches a running consumer after the master has restarted again', () => {
+  const outage = ['stop all', 'unmount the log of a0', 'unmount the log of a1', 'restart all']
+  history('async', 'filled', [...outage, 'consume', 'mount the log of a1', 'consume', 'send'], {
+    seed: 1011,
+    keepsMaster: false,
+  })
+})

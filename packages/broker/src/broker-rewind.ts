@@ -52,6 +52,8 @@ export async function rewindProgress(
       if (!isSystem) offsets.assignResetOffset(topic, group, queueId, Math.min(first, now))
       else if (first < 0) queues.delete(queueId)
       else if (first < now) offsets.commitOffset(group, topic, queueId, first)
+      // A master forgets a pending reset when it restarts, but not a break.
+      if (!isSystem && first < now) logBreaks.rewindTo(store.positionOf(topic, queueId, first))
     }
   }
 
@@ -108,7 +110,7 @@ export function rewindAsLeader(
     await rewindProgress(base, range, { ...saved, unknownStart: 0 }, log)
     requireLead()
     // The break comes last, because it makes the other members forget the range.
-    logBreaks.addLoss(range.from, clock.wallMs())
+    logBreaks.addFork(range.from, clock.wallMs())
     member.tables.restartSnapshot()
     const error = await files.logBreaks.saveSoon()
     if (error !== null) throw error

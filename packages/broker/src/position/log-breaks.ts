@@ -19,7 +19,7 @@ export interface LogBreak {
   readonly kind: 'loss' | 'kill' | 'unknown'
   /** Set for the first start after `apogee restore`. */
   readonly isRestore?: true
-  /** Set for a resolved divergence. Both logs had messages after `position`, so an offset beyond it proves nothing. */
+  /** Set for a resolved divergence, and when skipped messages return. A committed offset beyond `position` then proves nothing. */
   readonly isFork?: true
 }
 
@@ -73,7 +73,7 @@ export class LogBreaks implements PersistedTable {
   rewindTo(position: number): void {
     const { current } = this
     if (current === null || position >= current.position) return
-    const lowered = { ...current, position, kind: 'loss' } as const
+    const lowered = { ...current, position, kind: 'loss', isFork: true } as const
     this.all = this.all.map((one) =>
       one === current ? lowered : { ...one, position: Math.min(one.position, position) },
     )
