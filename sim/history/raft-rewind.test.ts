@@ -1,4 +1,4 @@
-import { equal } from 'node:assert/strict'
+import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { runPlan } from './run.ts'
 
@@ -31,4 +31,20 @@ test('a Raft group rewinds once when its leader repairs messages that were skipp
 
 test('a Raft leader rewinds a group that had no offset before another leader skipped its messages', async () => {
   equal(await countRewinds([...SKIPPED, 'start a1', 'stop a1']), 1)
+})
+
+test('every member fetches the oldest files when they return on one of them', async () => {
+  const unmounts = ['a0', 'a1', 'a2'].map((name) => `unmount the log of ${name}`)
+  const outage = ['stop all', ...unmounts, 'restart all', 'wait for 11 minutes', 'consume']
+  const steps = [...outage, 'mount the log of a1', 'wait for 11 minutes', 'wait for 11 minutes']
+  const repaired = new Set<string>()
+  let isOver = false
+  const plan = { seed: 1, keepsMaster: true, layout: 'raft', from: 'filled', steps } as const
+  const { breach } = await runPlan(plan, (line) => {
+    isOver ||= line.includes('the operator brings everything back')
+    const name = / (a\d) warn .*"record_repaired","offset":0,/.exec(line)?.[1]
+    if (name !== undefined && !isOver) repaired.add(name)
+  })
+  equal(breach, null)
+  deepEqual([...repaired].sort(), ['a0', 'a1', 'a2'])
 })

@@ -112,8 +112,10 @@ export function openStore(
     keepsApacheMark,
     deletedEnd: (topic) => memory.deleted.endOf(topic),
     ...missingLog.hooks(isMaster || isRaft, () => isReplicated(role())),
-    // An acknowledgement ends the wait for a slave that is down, but that slave may have a copy.
-    mayReturn: (offset) => isMaster && isAcknowledged(config.values.acknowledgedLosses, offset),
+    // An acknowledgement ends the wait for a slave that is down, but that slave may have a copy. Any Raft member can
+    // become the leader, so each must fetch files that return on another one.
+    mayReturn: (offset) =>
+      isRaft || (isMaster && isAcknowledged(config.values.acknowledgedLosses, offset)),
     ...raftHooks,
   })
   // A Raft group repairs the other tables from a snapshot, but snapshots do not include the deleted topics.

@@ -1,10 +1,11 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { removeTree } from '@apogee/store'
+import { DamageReport, removeTree } from '@apogee/store'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
 
 const FILES = { mappedFileSizeCommitLog: 65_536, brokerRole: 'ASYNC_MASTER' } as const
 const SAVED = '/store/config/missingLog.json'
+const WHOLE = { damageReport: new DamageReport(), minPhysicalOffset: 0 }
 
 /** A master that has never had a slave runs without its log, and the group `slow` has skipped three messages. */
 async function withoutLog(): Promise<ReplicaPair> {
@@ -83,14 +84,27 @@ test('a repaired range that a Raft leader has dealt with restarts no services', 
   missingLog.whenReturned(() => restarts++)
   missingLog.hooks(true, () => true).afterReturn!()
   equal(restarts, 1)
-  missingLog.forgetAt(0)
+  missingLog.rewoundTo(0, WHOLE)
   missingLog.whenReturned(() => restarts++)
   equal(restarts, 1)
 })
 
 test('a follower remembers the part of a range that is still missing after a rewind', async () => {
   const { missingLog } = (await withoutLog()).master.services
-  missingLog.forgetAt(100)
+  missingLog.rewoundTo(100, WHOLE)
   equal(missingLog.formerStart(100), 0)
   equal(missingLog.formerStart(101), 101)
 })
+
+for (const hasLed of [false, true]) {
+  test(`a follower forgets a rewound range when it has repaired it, unless it has led; led: ${hasLed}`, async () => {
+    const { missingLog, store } = (await withoutLog()).master.services
+    const extent = { ...WHOLE, minPhysicalOffset: store.minPhysicalOffset }
+    missingLog.rewoundTo(0, extent)
+    equal(missingLog.isEmpty, false)
+    if (hasLed) await missingLog.takeReturned(store, () => Promise.resolve())
+    extent.minPhysicalOffset = 0
+    missingLog.hooks(true, () => true).afterReturn!()
+    equal(missingLog.isEmpty, !hasLed)
+  })
+}

@@ -19,6 +19,7 @@ export interface LogRange {
   readonly to: number
 }
 type QueuePosition = readonly [topic: string, queueId: number, offset: number]
+type LogExtent = Pick<MessageStore, 'damageReport' | 'minPhysicalOffset'>
 type SavedTables = Partial<Record<(typeof TABLES)[number], string>>
 
 interface SavedFile {
@@ -44,6 +45,8 @@ export class MissingLog {
   /** See LossDeps.absence. */
   private absentBelow: number | undefined
   private readonly broadcasts = new Map<string, QueuePosition>()
+  /** The arguments of `rewoundTo` for the parts that this member has not repaired yet. */
+  private readonly rewound = new Map<number, LogExtent>()
 
   constructor(root: string, deps: MissingLog['deps']) {
     this.folder = `${root}/config`
@@ -80,6 +83,7 @@ export class MissingLog {
         if (mayLead && (isFinal || !hasReplicas())) this.add(ranges)
       },
       afterReturn: (): void => {
+        for (const [position, store] of this.rewound) this.rewoundTo(position, store)
         this.hasReturned = !this.isEmpty
         if (this.hasReturned) this.onReturn?.()
       },
@@ -125,16 +129,25 @@ export class MissingLog {
     if (left.length < this.ranges.length) this.save(left)
   }
 
-  /** Forgets the missing part from `position` to its end, because a Raft leader has rewound the group to there. */
-  forgetAt(position: number): void {
+  /**
+   * A Raft leader has rewound the group to `position`. The missing part from there on is forgotten once this member has it
+   * too. If the member leads before that, consumers skip the part again, and need another rewind.
+   */
+  rewoundTo(position: number, store: LogExtent): void {
     let end = position
     for (const { from, to } of this.ranges.toSorted((a, b) => a.from - b.from))
       if (from <= end && end < to) end = to
+    if (end === position) return
+    if (lacks(store, { from: position, to: end })) {
+      this.rewound.set(position, store)
+      return
+    }
+    this.rewound.delete(position)
     const left = this.ranges.flatMap(({ from, to }) => {
       if (from >= end) return { from, to }
       return from < position ? { from, to: Math.min(to, position) } : []
     })
-    if (end > position) this.save(left)
+    this.save(left)
   }
 
   /**
@@ -154,6 +167,7 @@ export class MissingLog {
     rewind: (range: LogRange, saved: SavedProgress) => Promise<void>,
   ): Promise<void> {
     this.hasReturned = false
+    this.rewound.clear()
     for (const range of this.ranges) {
       try {
         const from = await firstRecordIn(store, range)
@@ -219,6 +233,13 @@ export class MissingLog {
       'The progress from before the loss of commit log files could not be saved or restored; if the files return, skipped messages stay skipped',
     )
   }
+}
+
+function lacks(store: LogExtent, range: LogRange): boolean {
+  if (range.from < store.minPhysicalOffset) return true
+  return store.damageReport.open.some(
+    ({ from = 0, kind, to = 0 }) => kind !== 'queue' && from < range.to && range.from < to,
+  )
 }
 
 /** Resolves to the offset of the first intact record in the range. Rejects with a DiskError. */

@@ -59,6 +59,8 @@ export class LogFileCheck {
   /** The modification time of the file at the last probe. An idle store does not read it again. */
   private probedMs = -1
   private droppedMs = Number.NEGATIVE_INFINITY
+  /** The lost files below this offset are not fetched again, because the disk has no room for them. */
+  private givenUpTo = 0
   private isStopped = false
 
   constructor(deps: LogFileCheckDeps) {
@@ -314,6 +316,7 @@ export class LogFileCheck {
     if (to === 0 || from !== files.minOffset || this.recreatedEnd(to) !== to) return
     const { free, total } = disk.space(files.folder)
     if (1 - (free - (to - from)) / total > options.retention.forcedRatio) {
+      this.givenUpTo = to
       repairs.giveUp(from, to)
     }
   }
@@ -324,7 +327,8 @@ export class LogFileCheck {
     const [first, to] = repairs.missing[0] ?? [-1, 0]
     const end = this.recreatedEnd(to)
     if (from > files.minOffset || first !== files.minOffset || end === first) return
-    if (repairs.isPending(first, end) || this.deps.mayReturn?.(first) === true) return
+    if (repairs.isPending(first, end)) return
+    if (first >= this.givenUpTo && this.deps.mayReturn?.(first) === true) return
     // The files may have returned meanwhile. The next attempt of the repair then finds their records.
     files.closeReaders()
     if (files.fileStarts().some((start) => start < end && storeTimeNow(files, start) >= 0)) return

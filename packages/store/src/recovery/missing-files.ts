@@ -16,7 +16,7 @@ export interface LossDeps {
   formerStart?: (logStart: number) => number
   /** Keeps the log start below which files were reported as missing, so that later starts repeat the report. */
   absence?: { below(): number | undefined; record(logStart: number): void }
-  /** Whether a replica that has not responded may still provide the lost range at this offset. */
+  /** Whether a replica may still provide the lost range at this offset. */
   mayReturn?: (offset: number) => boolean
   /** Called when records that had no copy are repaired after all. */
   afterReturn?: () => void

@@ -18,7 +18,7 @@ import {
  *     breaks-passed    readers that were at a valid position after a break, and that the next leader must not rewind
  */
 export function raftBreaks(
-  deps: LostOffsetsDeps & { logBreaks: LogBreaks; missingLog: Pick<MissingLog, 'forgetAt'> },
+  deps: LostOffsetsDeps & { logBreaks: LogBreaks; missingLog: Pick<MissingLog, 'rewoundTo'> },
   log: ControlLog,
 ): ReplicatedTable {
   const { logBreaks: breaks, missingLog, slaveOffsets } = deps
@@ -49,7 +49,8 @@ export function raftBreaks(
             lowerLostOffsets(deps, [...slaveOffsets.all()], last.position)
           // Otherwise this member would repeat the leader's rewind when it leads.
           for (const { atMs, position } of all)
-            if (!breaks.all.some((known) => known.atMs === atMs)) missingLog.forgetAt(position)
+            if (!breaks.all.some((known) => known.atMs === atMs))
+              missingLog.rewoundTo(position, deps.store)
           breaks.replace(all)
         },
       },
