@@ -361,3 +361,12 @@ describe('a rewind reaches a running consumer after the master has restarted aga
     keepsMaster: false,
   })
 })
+
+describe('the offsets of a slave that has missed a rewind do not undo it', () => {
+  const outage = ['stop all', 'unmount the log of a0', 'unmount the log of a1', 'restart all']
+  const failover = ['cut the links of a1', 'send', 'kill a0', 'promote a1']
+  history('async', 'filled', [...outage, 'consume', ...failover], {
+    seed: 1606,
+    keepsMaster: false,
+  })
+})

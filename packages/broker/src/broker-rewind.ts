@@ -74,6 +74,7 @@ export async function rewindProgress(
   if (Number.isFinite(firstSkipped(SystemTopic.TIMER, 0, before.from)))
     timers.progress.load(timerProgress)
 
+  offsets.dataVersion.next()
   for (const file of [files.offsets, files.schedule, files.timers, files.logBreaks]) {
     file.changed()
     const error = await file.saveSoon()

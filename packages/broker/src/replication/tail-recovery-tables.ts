@@ -3,6 +3,7 @@ import type { SubscriptionGroupConfig, TopicConfig } from '@apogee/protocol'
 import { appliedFences, appliedFencesIn } from '../offset/applied-fences.ts'
 import type { TableRepairs } from '../persist/table-repairs.ts'
 import { offsetEntries } from '../persist/tables.ts'
+import type { LogBreak, LogBreaks } from '../position/log-breaks.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import { TimerProgress } from '../timer/core/timer-progress.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
@@ -19,6 +20,7 @@ export interface TailRecoveryOwners extends ReplicaOwners {
   timers: TimerMessageService
   /** The slave's rows replace those of a table whose file was damaged. */
   repairs: TableRepairs
+  logBreaks: LogBreaks
 }
 
 export interface SlaveTables {
@@ -173,6 +175,10 @@ async function mergeOffsets(
   const lead = appliedFences(offsets) - appliedFencesIn(offsetTable)
   if (lead > 0) return
   const isLater = lead === 0 && dataVersion !== null && isNewer(offsets.dataVersion, dataVersion)
+  // It would also undo a rewind for returned messages, which is recorded as a fork.
+  const isUnseen = ({ atMs, isFork }: LogBreak): boolean =>
+    isFork === true && atMs > dataVersion!.timestamp
+  if (isLater && owners.logBreaks.all.some(isUnseen)) return
   // The merge takes over the slave's count of fences, so the start does not repeat the deletions that this table lacks.
   const isSuspect = repairs.has('consumerOffset') || !offsets.isHandWritten
   if (!isLater) dropRevivedOffsets(owners, offsetTable, isSuspect)
