@@ -46,5 +46,6 @@ export async function runPlan(
 /** Returns a violation if a server has caught and logged a programming error, such as a stack overflow. */
 export function bugIn(fields: object): string | null {
   const { err, event } = fields as { err?: unknown; event?: string }
-  return BUGS.some((bug) => err instanceof bug) ? `bug: ${event} was logged with ${err}` : null
+  if (!BUGS.some((bug) => err instanceof bug)) return null
+  return `bug: ${event} was logged with ${String(err)}`
 }

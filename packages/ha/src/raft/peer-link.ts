@@ -210,7 +210,7 @@ export class PeerLink {
 
   /** Identifies both logs. It changes when one of them is replaced, but not when one grows within its term. */
   private pairKey({ log }: NodeGreeting): string {
-    return `${this.host.logVersion} ${log?.kept} ${log?.terms.at(-1)}`
+    return JSON.stringify([this.host.logVersion, log?.kept, log?.terms.at(-1)])
   }
 
   /** Connects anew, so that both nodes compare their logs again. */
