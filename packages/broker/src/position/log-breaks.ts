@@ -19,7 +19,7 @@ export interface LogBreak {
   readonly kind: 'loss' | 'kill' | 'unknown'
   /** Set for the first start after `apogee restore`. */
   readonly isRestore?: true
-  /** Set for a resolved divergence, and when skipped messages return. A committed offset beyond `position` then proves nothing. */
+  /** Set for a resolved divergence, and when skipped messages return. An offset beyond `position` then proves nothing. */
   readonly isFork?: true
 }
 
