@@ -370,3 +370,10 @@ describe('the offsets of a slave that has missed a rewind do not undo it', () =>
     keepsMaster: false,
   })
 })
+
+describe('a master whose empty log starts inside that of a slave copies all of it', () => {
+  history('async', 'promoted', ['give a1 an empty volume', 'send', 'delete commitlog of a1'], {
+    seed: 61132,
+    keepsMaster: false,
+  })
+})

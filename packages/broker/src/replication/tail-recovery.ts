@@ -121,7 +121,9 @@ export class TailRecovery {
     // A slave can be tied to this broker by haMasterAddress. Another restart for it would end here again.
     if (survey.hasOtherMaster)
       return { recoversTail: pending === null, truncation: null, haPort: null }
-    const later = survey.slaves.find(({ facts }) => facts !== null && hasExpiredAt(facts, deps))
+    const later = survey.slaves.find(
+      ({ facts }) => facts !== null && (hasExpiredAt(facts, deps) || this.startsInside(facts)),
+    )
     if (later !== undefined && !pending?.isChosen) {
       replicaState.beginTailRecovery({ brokerId: later.brokerId, isChosen: false })
       await deps.files.replicaState.saveSoon()
@@ -148,6 +150,12 @@ export class TailRecovery {
     if (source !== null) await this.copyTables(source)
     const madeNoProgress = pending !== null && this.hasMetLonger && !this.hasCopied
     return await this.finish(missing, !madeNoProgress && config.values.haTakeBackTimeout > 0)
+  }
+
+  /** Whether this log is empty and starts inside a slave's, so that appending the rest would leave out its beginning. */
+  private startsInside({ end, isApogee, minOffset }: StoreFacts): boolean {
+    const start = this.deps.store.minPhysicalOffset
+    return isApogee && start === this.startEnd && minOffset < start && start < end
   }
 
   private get hasCopied(): boolean {
