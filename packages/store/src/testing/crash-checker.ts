@@ -1,6 +1,7 @@
 import { isMalformed, type Prng } from '@apogee/base'
 import { powerCut, processKill, SimClock, type SimDisk } from '@apogee/env/sim'
 import { decodeRecord, type MessageExt, TRAILER_SIZE } from '@apogee/protocol'
+import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import {
   type Attempt,
@@ -85,6 +86,11 @@ class ImageChecker {
   private readonly at: number
   /** The unsynced records that recovery has reported as damaged. */
   private torn: readonly Attempt[] = []
+  /**
+   * The second power failure came before the first checkpoint. The store cannot tell that from a lost checkpoint, so it
+   * reports a torn record and keeps the following ones.
+   */
+  private lacksCheckpoint = false
 
   constructor(ledger: Ledger, crash: Crash, how: CheckOptions) {
     this.ledger = ledger
@@ -161,7 +167,8 @@ class ImageChecker {
       it.store.positionOf(topic, queueId, offset)
       const got = it.get({ topic, queueId, offset })
       demand(got.nextBeginOffset > offset, got.status, topic, queueId, offset)
-      const maySkip = hasTorn || (this.crash.garbled && it.store.damage.found > 0)
+      const mayReport = this.crash.garbled || this.lacksCheckpoint
+      const maySkip = hasTorn || (mayReport && it.store.damage.found > 0)
       for (const { queueOffset } of [...got.messages, { queueOffset: got.nextBeginOffset }]) {
         const isNext = maySkip ? queueOffset >= offset : queueOffset === offset
         demand(isNext, 'not dense', topic, queueId, offset)
@@ -319,6 +326,8 @@ class ImageChecker {
     const clock = new SimClock({ wallStartMs: it.world.clock.wallMs() + 1000 })
     const world: World = { ...it.world, clock, disk: it.world.disk.crash(choice, clock) }
     const next = new TestStore(world, this.options)
+    this.lacksCheckpoint =
+      power && readCheckpoints(world.disk, next.store.options.root).own === null
     next.store.open()
     const keepsAll = !power || this.crash.promise === 'SYNC_FLUSH'
     this.checkSecond(next, found, sent, keepsAll, it.store.minPhysicalOffset)
