@@ -55,6 +55,7 @@ class StoreNodeLog implements NodeLog {
   private store: MessageStore | null = null
   private env: Env | null = null
   private isClosed = true
+  private hasCrashed = false
 
   constructor(host: SimHost, options: MessageStoreOptions, sent: SentMessages, prng: Prng) {
     this.host = host
@@ -78,9 +79,37 @@ class StoreNodeLog implements NodeLog {
 
   open(env: Env): void {
     this.env = env
+    if (this.hasCrashed) this.eraseTornTail()
+    this.hasCrashed = false
     this.store = new MessageStore(this.options, { clock: env.clock, disk: env.disk, log: NO_LOG })
     this.store.open()
     this.isClosed = false
+  }
+
+  /**
+   * After a power failure, a store may keep the unsynced records that follow a torn one, and leave that for the broker to
+   * repair. These nodes have no broker, so their power failures take the following records too.
+   */
+  private eraseTornTail(): void {
+    const { disk } = this.host
+    const clock = new SimClock()
+    const copy = disk.crash(processKill(new Prng(1)), clock)
+    copy.setCapacity(CAPACITY)
+    const [torn] = new MessageStore(this.options, { clock, disk: copy, log: NO_LOG }).open().damaged
+    if (torn === undefined) return
+    const size = this.options.commitLogFileSize
+    for (const name of disk.list(LOG_FOLDER)) {
+      const path = `${LOG_FOLDER}/${name}`
+      const kept = torn.from - Number(name)
+      if (kept < 0) disk.remove(path)
+      else if (kept < size) {
+        const file = disk.open(path)
+        file.writeNow(Buffer.alloc(size - kept), kept)
+        file.syncNow()
+        file.close()
+      }
+    }
+    disk.syncDirectory(LOG_FOLDER)
   }
 
   async close(): Promise<void> {
@@ -145,6 +174,7 @@ class StoreNodeLog implements NodeLog {
   }
 
   crashed(): void {
+    this.hasCrashed = true
     this.isClosed = true
     this.store = null
     this.env = null
