@@ -258,6 +258,25 @@ test('deleted oldest files are not fetched again onto a nearly full disk', async
   deepEqual(requests, [])
 })
 
+test('deleted oldest files that may return stay in the log, unless the disk is nearly full', async () => {
+  for (const [forcedRatio, start] of [
+    [1, 0],
+    [0, SIZE],
+  ] as const) {
+    const retention = { ...testOptions().retention, forcedRatio }
+    const it = new TestStore(
+      killed((await filled()).world),
+      { retention },
+      { mayReturn: () => true },
+    )
+    it.world.disk.remove(pathOf(0))
+    it.store.open()
+    it.store.repairFrom(NO_REPLICA)
+    await it.runFor(1000)
+    equal(it.store.minPhysicalOffset, start)
+  }
+})
+
 test('the oldest files of a running store are reported and dropped, too', async () => {
   const it = await filled()
   it.store.repairFrom(NO_REPLICA)

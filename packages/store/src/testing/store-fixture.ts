@@ -4,6 +4,7 @@ import { drainPromises, processKill, SimClock, SimDisk, type SimDiskOptions } fr
 import { decodeRecords, type MessageExt } from '@apogee/protocol'
 import type { AckSink } from '../commit-log/ack-queue.ts'
 import { APPEND_OK, type AppendStatus } from '../commit-log/commit-log-options.ts'
+import type { StoreDeps } from '../lifecycle/store-parts.ts'
 import { MessageStore } from '../message-store.ts'
 import { type MessageStoreOptions, messageStoreDefaults } from '../options.ts'
 import type { GetResult } from '../read/get-message.ts'
@@ -115,13 +116,18 @@ export class TestStore implements AckSink {
   onAck: (token: number, outcome: number) => void = () => {}
   private nextToken = 1
 
-  constructor(world: World, options: Partial<MessageStoreOptions> = {}) {
+  constructor(
+    world: World,
+    options: Partial<MessageStoreOptions> = {},
+    deps: Partial<StoreDeps> = {},
+  ) {
     this.world = world
     const { clock, disk } = world
     this.store = new MessageStore(testOptions(options), {
       clock,
       disk,
       log: recordingLogger(this.logs),
+      ...deps,
     })
     this.store.onFailure((error) => this.failures.push(error))
   }
