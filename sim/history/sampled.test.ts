@@ -377,3 +377,12 @@ describe('a master whose empty log starts inside that of a slave copies all of i
     keepsMaster: false,
   })
 })
+
+describe('a replica whose tables may lack a deletion copies the whole log after a divergence', () => {
+  history(
+    'raft+standby',
+    'after a disaster',
+    ['recreate the topic', 'put back the older config of b0'],
+    { seed: 65289 },
+  )
+})

@@ -103,6 +103,7 @@ class Scene {
         fit: (end: number) => add(`fit deletions to ${end}`),
       },
       loggedDeletions: { topics: this.loggedDeletions },
+      repairs: { has: () => false },
       deletedGroups: { clear: () => add('clear deleted groups') },
       logBreaks: { addFork: (at: number) => add(`fork at ${at}`) },
       slaveOffsets: { clear: () => add('clear held offsets'), among: () => [] },

@@ -5,6 +5,7 @@ import { isSystemGroup } from '@apogee/protocol'
 import { discardClosedLog, type MessageStore, truncateClosedLog } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followFileSize } from '../../persist/file-sizes.ts'
+import type { TableRepairs } from '../../persist/table-repairs.ts'
 import { lowerLostOffsets } from '../../position/lost-offsets.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
@@ -23,6 +24,7 @@ export interface LogOwners extends ReplicaOwners {
   config: BrokerConfig
   siteFile: SiteFile
   loggedDeletions: Pick<LoggedDeletions, 'topics'>
+  repairs: Pick<TableRepairs, 'has'>
 }
 
 interface ShorteningDeps extends LogOwners {
@@ -35,13 +37,15 @@ interface ShorteningDeps extends LogOwners {
 }
 
 export function logFactsOf(
-  { config, deleted, loggedDeletions, siteFile, store }: LogOwners,
+  { config, deleted, loggedDeletions, repairs, siteFile, store }: LogOwners,
   wallMs: number,
 ): LogFacts {
   const { brokerRole, enableDLegerCommitLog } = config.values
   const replicaRole = siteFile.isStandby ? 'standby' : 'slave'
   const { lastStoreTimestamp } = store
-  let lastDeletionAt = -1
+  // Tables that were replaced or damaged may lack a deletion, at any offset.
+  const isUnsure = repairs.has('topics') || repairs.has('deletedTopics')
+  let lastDeletionAt = isUnsure ? store.replication.appended : -1
   for (const [, logEnd] of [...deleted.entries(), ...loggedDeletions.topics])
     lastDeletionAt = Math.max(lastDeletionAt, logEnd)
   return {
