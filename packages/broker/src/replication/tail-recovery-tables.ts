@@ -1,11 +1,15 @@
 import type { Logger } from '@apogee/base'
-import type { SubscriptionGroupConfig, TopicConfig } from '@apogee/protocol'
+import type {
+  ConsumerOffsetSerializeWrapper,
+  SubscriptionGroupConfig,
+  TopicConfig,
+} from '@apogee/protocol'
 import { appliedFences, appliedFencesIn } from '../offset/applied-fences.ts'
+import type { LoadedOffsets } from '../offset/consumer-offset-manager.ts'
 import type { TableRepairs } from '../persist/table-repairs.ts'
 import { offsetEntries } from '../persist/tables.ts'
-import type { LogBreak, LogBreaks } from '../position/log-breaks.ts'
+import type { LogBreaks } from '../position/log-breaks.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
-import { TimerProgress } from '../timer/core/timer-progress.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import type { DataVersionFields } from '../versions/data-version.ts'
 import type { DeletionRecords } from './deletion-records.ts'
@@ -13,6 +17,7 @@ import { QueueStarts } from './queue-starts.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
 import { dropRevivedOffsets } from './revived-offsets.ts'
 import type { FetchedTable, MasterTables } from './slave/master-tables.ts'
+import { type Merge, mergeProgress, missedRewind } from './tail-recovery-progress.ts'
 
 export interface TailRecoveryOwners extends ReplicaOwners {
   log: Logger
@@ -76,8 +81,15 @@ export async function recoverTablesFromSlave(
   // After a deletion of which the slave has not heard, its offsets count messages of the deleted topic.
   const isStale = (topic: string): boolean =>
     !slaveWins && (owners.deleted.endOf(topic) ?? -1) > (deletions.get(topic) ?? -1)
-  await mergeOffsets(owners, slave, isReplaced, isStale)
-  await mergeProgress(owners, slave, isReplaced)
+  const { table } = (await slave.offsets(true))!
+  const version = table.dataVersion
+  const isBehind = version !== null && isNewer(owners.offsets.dataVersion, version)
+  const rewoundTo = isBehind
+    ? missedRewind(owners.logBreaks.all, version.timestamp, isReplaced)
+    : null
+  const merge = { isReplaced, rewoundTo }
+  mergeOffsets(owners, table, merge, isStale)
+  await mergeProgress(owners, slave, merge)
   const modes = slaveWins || lacks('messageRequestMode') ? await slave.modes() : null
   if (modes !== null) owners.modes.replaceAll(modes)
   const starts = new QueueStarts(owners)
@@ -161,24 +173,20 @@ function mergeTopics(
   topics.touch()
 }
 
-async function mergeOffsets(
+function mergeOffsets(
   owners: TailRecoveryOwners,
-  slave: MasterTables,
-  isReplaced: boolean,
+  { dataVersion, offsetTable }: ConsumerOffsetSerializeWrapper,
+  { isReplaced, rewoundTo }: Merge,
   isStale: (topic: string) => boolean,
-): Promise<void> {
+): void {
   const { offsets, repairs } = owners
-  const { dataVersion, offsetTable } = (await slave.offsets(true))!.table
   const entries = offsetEntries(offsetTable)
-  if (isReplaced) return offsets.replaceAll(entries, null)
+  if (isReplaced)
+    return offsets.replaceAll(rewoundTo === null ? entries : atMostOwn(owners, entries), null)
   // The table of a slave that was down would undo the resets and deletions since then.
   const lead = appliedFences(offsets) - appliedFencesIn(offsetTable)
-  if (lead > 0) return
+  if (lead > 0 || (lead === 0 && rewoundTo !== null)) return
   const isLater = lead === 0 && dataVersion !== null && isNewer(offsets.dataVersion, dataVersion)
-  // It would also undo a rewind for returned messages, which is recorded as a fork.
-  const isUnseen = ({ atMs, isFork }: LogBreak): boolean =>
-    isFork === true && atMs > dataVersion!.timestamp
-  if (isLater && owners.logBreaks.all.some(isUnseen)) return
   // The merge takes over the slave's count of fences, so the start does not repeat the deletions that this table lacks.
   const isSuspect = repairs.has('consumerOffset') || !offsets.isHandWritten
   if (!isLater) dropRevivedOffsets(owners, offsetTable, isSuspect)
@@ -193,27 +201,13 @@ async function mergeOffsets(
   offsets.merge(higher)
 }
 
-async function mergeProgress(
-  { schedule, timers }: TailRecoveryOwners,
-  slave: MasterTables,
-  isReplaced: boolean,
-): Promise<void> {
-  const levels = new Map(isReplaced ? [] : schedule.offsets())
-  for (const [level, offset] of (await slave.delays())!.table.offsetTable) {
-    levels.set(level, Math.max(offset, levels.get(level) ?? 0))
-  }
-  schedule.load(levels, null)
-  schedule.onChange()
-  const { text } = (await slave.timers())!.table
-  if (text === null) return
-  const { progress } = timers
-  const other = new TimerProgress()
-  other.load(text)
-  // The changes of the clock come from the side that has delivered more. The statements of both sides are true.
-  const statements = isReplaced ? [] : [...progress.delivered, ...other.delivered]
-  if (isReplaced || other.from >= progress.from) progress.load(text)
-  for (const statement of statements) progress.add(statement)
-  timers.onChange()
-  // The checkpoint for Apache's broker may count messages of the part that the master has given up.
-  if (isReplaced) timers.forgetApacheFiles()
+function atMostOwn({ offsets }: TailRecoveryOwners, entries: LoadedOffsets[]): LoadedOffsets[] {
+  return entries.map(({ group, offsets: theirs, topic }) => {
+    const own = new Map(offsets.entryOf(group, topic)[0]?.offsets)
+    const lower = Array.from(
+      theirs,
+      ([queueId, offset]) => [queueId, Math.min(offset, own.get(queueId) ?? offset)] as const,
+    )
+    return { group, topic, offsets: lower }
+  })
 }
