@@ -369,7 +369,7 @@ describe('the offsets of a slave that has missed a rewind do not undo it', () =>
     seed: 1606,
     keepsMaster: false,
   })
-  const divergence = ['recreate the topic', 'cut the links of a1', 'send', 'kill a1', 'restart a1']
+  const divergence = ['recreate the topic', 'cut the links of a1', 'send', 'kill a1']
   history('async', 'aged', [...outage, 'consume', ...divergence], {
     seed: 1627,
     keepsMaster: false,
