@@ -50,6 +50,13 @@ export async function checkSites(history: History): Promise<void> {
     oracle.violate({ rule: 'one-writer', text: 'another cluster was fenced' }, 'staging')
 }
 
+/** Whether the oldest files have returned at the primary, and the standby lacks them. */
+function lacksReturned({ scene }: History, standby: Server): boolean {
+  const master = scene.masterOf(standby.brokerName, otherThan(standby.site))
+  const [own, masters] = [standby, master].map((one) => one?.services?.store.minPhysicalOffset)
+  return scene.ledger.has('unmounted') && (own ?? 0) > (masters ?? Infinity)
+}
+
 function flawOf({ oracle, scene }: History, standby: Server): string | null {
   const master = scene.masterOf(standby.brokerName, otherThan(standby.site))
   if (master === undefined) {
@@ -108,6 +115,7 @@ export async function checkSwitch(
   const wasReady = scene.brokerNames.every((name) =>
     scene.at(site).some((one) => one.brokerName === name && saysReady(one)),
   )
+  const wasIncomplete = scene.at(site).some((one) => lacksReturned(history, one))
   const isCertain = wasReady && !isDisturbed && scene.cuts.size === 0
   if (await run()) {
     for (const name of scene.brokerNames) {
@@ -122,7 +130,9 @@ export async function checkSwitch(
     }
     return
   }
-  if (isCertain) oracle.violate({ rule: 'truth', text: 'a ready site was not switched to' }, site)
+  // The switch checks again, while a status may be one poll old.
+  if (isCertain && !wasIncomplete)
+    oracle.violate({ rule: 'truth', text: 'a ready site was not switched to' }, site)
   if (!(await scene.comes(() => before.every((one) => masters().includes(one)), NOTICE_MS)))
     oracle.violate(
       { rule: 'one-writer', text: 'a switch has failed with' },

@@ -135,7 +135,9 @@ export function openStore(
   const hasDropped = dropLaterDeletions(memory.deleted, store.configChecksums, { ...options, disk })
   const report = store.open(memory.deleted.entries())
   if (hasDropped) common.repairs.replace(earlyFiles.deleted.name)
-  if (!isMaster && !isRaft) missingLog.expire(Number.POSITIVE_INFINITY)
+  // A former master drops its ranges. Those of a replica have returned: see MissingLog.keepOnly.
+  if (!isMaster && !isRaft && !memory.replicaState.wasSlave)
+    missingLog.expire(Number.POSITIVE_INFINITY)
   store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report }, 'The store is open and recovered')
   return {

@@ -84,7 +84,7 @@ export class MissingLog {
       },
       afterReturn: (): void => {
         for (const [position, store] of this.rewound) this.rewoundTo(position, store)
-        this.hasReturned = !this.isEmpty
+        this.hasReturned = mayLead && !this.isEmpty
         if (this.hasReturned) this.onReturn?.()
       },
     }
@@ -130,6 +130,17 @@ export class MissingLog {
   }
 
   /**
+   * A replica keeps its returned ranges for the case that it is promoted, but only the part that its master lacks. Consumers
+   * have not skipped the rest, or the master has rewound them.
+   */
+  keepOnly(lacking: LogRange): void {
+    const left = this.ranges
+      .map(({ from, to }) => ({ from: Math.max(from, lacking.from), to: Math.min(to, lacking.to) }))
+      .filter(({ from, to }) => from < to)
+    if (JSON.stringify(left) !== JSON.stringify(this.ranges)) this.save(left)
+  }
+
+  /**
    * A Raft leader has rewound the group to `position`. The missing part from there on is forgotten once this member has it
    * too. If the member leads before that, consumers skip the part again, and need another rewind.
    */
@@ -151,7 +162,7 @@ export class MissingLog {
   }
 
   /**
-   * Adds a range that has returned, if the record of its absence was lost with config/. Any consumer may then have skipped
+   * Adds a range that has returned on a replica, or whose record was lost with config/. Any consumer may then have skipped
    * its messages.
    */
   addReturned(range: LogRange, store: Pick<MessageStore, 'queuesOf' | 'topicNames'>): void {

@@ -10,6 +10,7 @@ import {
   type HaVerdict,
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { MissingLog } from '../persist/missing-log.ts'
 import { countPart, uncountedPart } from './log-part.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
 import { hasExpired, type Shortening } from './shortening/plan-shortening.ts'
@@ -28,6 +29,7 @@ export const OUTDATED_MASTER: Shortening = { cause: 'behind', expiredBelow: 0, i
 export interface LogConflictsDeps extends LogOwners {
   clock: Clock
   log: Logger
+  missingLog: Pick<MissingLog, 'keepOnly'>
   /** See StartDeps. */
   restart: (shortening?: Shortening) => void
   /** See RecordCopies.agreesAfterRepair. */
@@ -98,13 +100,14 @@ export class LogConflicts {
   }
 
   /** This slave's log is proven to be a prefix of the master's. */
-  readonly verified = (master: HaStoreNote | null): void => {
-    const { identity, logBreaks, replicaState, store } = this.deps
+  readonly verified = (master: HaStoreNote | null, masterStart: number): void => {
+    const { identity, logBreaks, missingLog, replicaState, store } = this.deps
     if (master?.replicaSetId) identity.join(master.replicaSetId)
     const { appended, minOffset } = store.replication
     // A former master skips a loss at the end of its own log, because it knows that nothing was lost there.
     const from = appended === minOffset ? 0 : appended + (replicaState.origin === 'copied' ? 0 : 1)
     logBreaks.adopt(master?.losses ?? [], from)
+    missingLog.keepOnly({ from: master?.expiredBelow ?? 0, to: masterStart })
     replicaState.compared('copied')
     // The same record can be damaged again.
     this.checkedAt = -1

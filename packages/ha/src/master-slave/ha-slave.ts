@@ -41,7 +41,7 @@ export interface HaSlaveDeps extends HaDeps {
    */
   onDiverged(cut: { at: number; end: number }): void
   /** This log is proved to be a prefix of the master's. Called before `onChange` tells that the slave follows. */
-  onVerified?(master: HaStoreNote | null): void
+  onVerified?(master: HaStoreNote | null, masterStart: number): void
   /** The state, the target or the problem has changed. */
   onChange?(status: HaSlaveStatus): void
 }
@@ -410,7 +410,7 @@ export class HaSlave {
       isSameProblem(problem, this.reportedProblem)
     if (isSame) return
     this.log(state, problem)
-    if (state === 'following') this.deps.onVerified?.(this.core.masterStore)
+    if (state === 'following') this.deps.onVerified?.(this.core.masterStore, this.core.masterStart)
     this.reportedState = state
     this.reportedTarget = target
     this.reportedProblem = problem

@@ -79,6 +79,8 @@ export class SlaveCore {
   problem: HaRefusal | null = null
   /** End of the master's log, as last heard. */
   masterOffset = 0
+  /** Start of the master's log when the last connection began. */
+  masterStart = 0
   /** brokerId of the last peer that proved its identity; −1 before the first. */
   masterId = -1
   /** The store of the master on the last connection; null when that master has not told it. */
@@ -250,6 +252,7 @@ export class SlaveCore {
       return
     }
     this.masterOffset = this.masterEnd = welcome.endOffset
+    this.masterStart = welcome.minOffset
     this.masterId = welcome.brokerId
     this.state = 'checking'
     this.actions.push({ kind: 'proof' })
