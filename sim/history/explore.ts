@@ -44,6 +44,7 @@ const DEEPER: readonly (readonly [starts: RegExp, depth: number, kinds?: string[
   [/^(?:single|single\+standby|async) filled$|^async alone$/, 3, ['mount', 'retention']],
   [/^async (?:alone|promoted)$|^single\+standby filled$/, 2, ['lose-log', 'replace', 'restore']],
   [/^async (?:degraded|promoted)$/, 2, ['damage', 'delete', 'wait']],
+  [/^(?:async|single\+standby) unmounted$/, 2, ['mount', 'roles', 'sites']],
   [/^async degraded$|^single aged$/, 3, ['stop', 'zero']],
   [/^(?:single|async) filled$/, 3, ['apache']],
   [/^async filled$/, 3, ['roles', 'stop']],

@@ -109,6 +109,11 @@ export function preparedStates(layout: Layout): Map<string, readonly string[]> {
   if (isPair(layout) || isGroup(layout)) states.set('degraded', degraded)
   if (isPair(layout)) states.set('alone', [...filled, 'stop a1', 'restart a0'])
   if (isPair(layout)) states.set('promoted', [...filled, 'promote a1'])
+  if (['single', 'async', 'raft', 'single+standby'].includes(layout)) {
+    // Consumers have passed the messages of a log that can return on any server.
+    const unmounts = machinesOf(layout).map(({ name }) => `unmount the log of ${name}`)
+    states.set('unmounted', [...filled, 'stop all', ...unmounts, 'restart all', 'consume'])
+  }
   if (hasStandby(layout)) {
     // Only site `a` has several servers, so a standby can lack a quorum only after a switch to `b`.
     if (isGroup(layout) || topologyOf(layout) === 'sync')
