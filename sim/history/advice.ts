@@ -73,7 +73,10 @@ export async function followAdvice(
   const findings = await doctor(history)
   history.oracle.checkFindings(findings)
   if (findings.some(({ text }) => text.includes('swap the roles'))) await swapRoles(history)
-  for (const [words, remedy] of [...REMEDIES, ...(isLastResort ? LAST_RESORTS : [])]) {
+  const stuck = findings.find((one) => isLastResort && isStuckInLoss(history, one))
+  const lastResorts =
+    stuck === undefined ? LAST_RESORTS : [[STUCK, () => startEmpty(history, stuck)] as const]
+  for (const [words, remedy] of [...REMEDIES, ...(isLastResort ? lastResorts : [])]) {
     const finding = findings.find(({ text }) => words.test(text))
     if (finding === undefined) continue
     scene.trace.add('operator', `follows ${words.source}`)
@@ -84,6 +87,18 @@ export async function followAdvice(
     break
   }
   return findings
+}
+
+const STUCK = /if it keeps logging replica_stuck/
+
+/** A replica may be stuck only inside a range that the operator has given up. Anywhere else, that is a failure. */
+function isStuckInLoss(history: History, finding: Finding): boolean {
+  if (!STUCK.test(finding.text)) return false
+  const end = serverOf(history, finding).services?.store.maxPhysicalOffset ?? -1
+  return history.scene.brokers
+    .flatMap(({ values }) => values.acknowledgedLosses?.split(',') ?? [])
+    .map((range) => range.split('-').map(Number))
+    .some(([from, to]) => from! < end && end < to!)
 }
 
 function remedyRefusal(server: Server): void {
@@ -318,14 +333,6 @@ const LAST_RESORTS: readonly (readonly [RegExp, Remedy])[] = [
       startEmpty(history, { target: history.scene.server(`${site}${id}`).node.address }),
   ],
   [/start it with an empty one|restart it as an Apogee replica with an empty store/, startEmpty],
-  [
-    /if it keeps logging replica_stuck/,
-    async (history, finding) => {
-      // A replica may be stuck only inside a range that every copy has lost. Anywhere else, that is a failure.
-      if (history.scene.brokers.some(({ values }) => values.acknowledgedLosses))
-        await startEmpty(history, finding)
-    },
-  ],
 ]
 
 /** Runs `config check` and `store check` on a stopped server, and follows their advice. */

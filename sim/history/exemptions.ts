@@ -79,7 +79,9 @@ const EXEMPTIONS: readonly Exemption[] = [
     reason:
       'A running consumer has passed lost messages, which a restored store has again. That store has no record of the loss.',
     applies: ({ ledger }, { consumer, wereLost }) =>
-      wereLost === true && consumer !== 'restarted' && ledger.has('rollback'),
+      (wereLost === true || ledger.has('unmounted')) &&
+      consumer !== 'restarted' &&
+      ledger.has('rollback'),
   },
   {
     allows: 'a consumer has skipped messages',
@@ -113,7 +115,7 @@ const EXEMPTIONS: readonly Exemption[] = [
       'The record of the deletion has expired with the messages, which the operator has then put back or resent.',
     applies: ({ brokers, ledger }, { haveExpired }) =>
       haveExpired === true &&
-      ledger.has('older log', 'rollback') &&
+      ledger.has('older log', 'rollback', 'early retention') &&
       brokers.some(({ services }) => services?.deleted.size === 0),
   },
 ]
