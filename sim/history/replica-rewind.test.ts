@@ -44,3 +44,27 @@ describe('a switch is refused if files have just returned that the standby lacks
     },
   )
 })
+
+describe('a standby that founds a Raft group with an older config/ rewinds its groups', () => {
+  history(
+    'witness+standby',
+    'aged',
+    ['cut the links of b0', 'undo at b', 'put back the older config of b0'],
+    { seed: 68171 },
+  )
+})
+
+describe('running consumers are rewound when an older config/ lacks the break of a promotion', () => {
+  history(
+    'single+standby',
+    'after a disaster',
+    [
+      'start a0',
+      'put back the older config of b0',
+      'put back the older config/consumerOffset.json of b0',
+      'consume',
+      'stop b0',
+    ],
+    { seed: 68545, keepsMaster: false },
+  )
+})

@@ -44,6 +44,8 @@ export async function runStart(
     endsAtFork: base.logBreaks.all.some(
       ({ isFork, position }) => isFork && position === store.maxPhysicalOffset,
     ),
+    hasOlderBreaks: base.repairs.stateOf('logBreaks') === 'reverted',
+    hasLostOffsets: hasLostTable(base, 'consumerOffset'),
   }
   const plan = planStart(facts)
   const steps = new StartSteps(base, {
@@ -61,6 +63,12 @@ export async function runStart(
   assert(store.options.replica === facts.isSlave, 'the start has left the store in another role')
   assert(facts.isRaft || replicaState.wasSlave === facts.isSlave, 'the role is not recorded')
   return steps.result
+}
+
+function hasLostTable({ store }: BaseServices, name: string): boolean {
+  return store.damageReport.open.some(
+    ({ file, isLost, kind }) => kind === 'table' && isLost && file?.endsWith(`/${name}.json`),
+  )
 }
 
 interface StepDeps extends StartDeps {
@@ -112,6 +120,19 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
 
   lowerOffsets(): void {
     lowerOffsets(this.base.offsets, this.base.store)
+  }
+
+  /** Rewinds the groups of each topic that may have been recreated since the offset table was saved. */
+  rewindRecreated(): void {
+    const { base } = this
+    const { deleted, offsets, store, topics } = base
+    const isUnsure = hasLostTable(base, 'topics') || hasLostTable(base, 'deletedTopics')
+    for (const { group, offsets: queues, topic } of offsets.all()) {
+      if (topics.isSystemTopic(topic)) continue
+      if (!isUnsure && deleted.endOf(topic) === undefined) continue
+      for (const [queueId] of queues.entries())
+        offsets.commitOffset(group, topic, queueId, store.minOffset(topic, queueId))
+    }
   }
 
   takeOverTopics(): void {
@@ -166,6 +187,12 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
     assert(this.tailDeps !== null, 'offsets are bounded before the tail recovery')
     // An offset beyond its queue proves that the log was longer, even if the slaves were restored too.
     if (boundOffsets(this.base.offsets, this.base.store)) this.markLoss()
+  }
+
+  /** The lost breaks can be anywhere, so every running consumer continues from its committed offset. */
+  recordLostBreaks(): void {
+    const { logBreaks, store } = this.base
+    logBreaks.addFork(store.minPhysicalOffset, this.deps.env.clock.wallMs())
   }
 
   recordStart(): void {

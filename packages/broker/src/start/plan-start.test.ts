@@ -9,6 +9,8 @@ const MASTER: StartFacts = {
   isStandby: false,
   hasOwnTail: false,
   endsAtFork: false,
+  hasOlderBreaks: false,
+  hasLostOffsets: false,
   logEnd: 500,
   hasUserTables: true,
   wasSlave: false,
@@ -87,6 +89,17 @@ const CASES: [title: string, facts: Partial<StartFacts>, steps: string][] = [
     { ...MEMBER, isFounder: true },
     'detectConversion dropReplicaOffsets lowerOffsets takeOverTopics markLoss advanceQueues joinGroupOffsets',
   ],
+  [
+    'a standby with an older config/ that founds a group',
+    { ...MEMBER, isFounder: true, hasLostOffsets: true, hasOlderBreaks: true },
+    'detectConversion dropReplicaOffsets lowerOffsets rewindRecreated takeOverTopics markLoss advanceQueues recordLostBreaks joinGroupOffsets',
+  ],
+  [
+    'a member with an older config/',
+    { ...MEMBER, hasLostOffsets: true, hasOlderBreaks: true },
+    'detectConversion joinGroupOffsets',
+  ],
+  ['a slave with older breaks', { ...SLAVE, hasOlderBreaks: true }, ofSlave('recordLostBreaks')],
 ]
 
 for (const [title, facts, expected] of CASES) {
@@ -136,6 +149,8 @@ const BEFORE: [StartStep, ...StartStep[]][] = [
   ['giveUpRepairs', 'advanceQueues', 'recoverTopics'],
   ['repairQueueBounds', 'advanceQueues'],
   ['advanceQueues', 'recoverTopics', 'boundOffsets'],
+  ['recoverTail', 'recordLostBreaks'],
+  ['recordLostBreaks', 'recordStart'],
   ['recordStart', 'saveState'],
   ['recoverTopics', 'recordRole'],
   ['importTimers', 'rewindReturned'],

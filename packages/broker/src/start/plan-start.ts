@@ -15,6 +15,10 @@ export interface StartFacts
   readonly hasOwnTail: boolean
   /** The log was shortened to a fork, and has not grown since. */
   readonly endsAtFork: boolean
+  /** An earlier version of logBreaks.json was put back. */
+  readonly hasOlderBreaks: boolean
+  /** The offset table is damaged or outdated, and no replica can repair it. */
+  readonly hasLostOffsets: boolean
 }
 
 export interface StartPlan {
@@ -42,11 +46,13 @@ export type StartStep =
   | 'lowerOffsets'
   | 'markLoss'
   | 'openIdentity'
+  | 'recordLostBreaks'
   | 'recordRole'
   | 'recordStart'
   | 'recoverTail'
   | 'recoverTopics'
   | 'repairQueueBounds'
+  | 'rewindRecreated'
   | 'rewindReturned'
   | 'saveLoss'
   | 'saveState'
@@ -86,6 +92,8 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     dropReplicaOffsets: isFounder || isStandby,
     lowerOffsets:
       isFounder || (isStandby && facts.hasOwnTail) || (isSlave && !isRaft && facts.endsAtFork),
+    // The log of a Raft group has no fences for deleted topics, with which a master corrects an older offset table.
+    rewindRecreated: isFounder && facts.hasLostOffsets,
     // Before recoverTail, which compares the version of the topics with a slave's, and registers it.
     takeOverTopics: isFounder || (isMaster && wasSlave),
     markLoss: isFounder || mayHaveLoss,
@@ -100,6 +108,8 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     recoverTopics: true,
     // After advanceQueues, which reads the offsets of the broker's services, and recoverTopics, which empties queues.
     boundOffsets: isMaster,
+    // After recoverTail, which would take this break for a rewind. A Raft member gets the breaks from its leader.
+    recordLostBreaks: facts.hasOlderBreaks && (!isRaft || isFounder),
     recordStart: true,
     // Before rewindReturned, which lowers the timers' progress.
     importTimers: true,
