@@ -136,8 +136,7 @@ export function openStore(
   const report = store.open(memory.deleted.entries())
   if (hasDropped) common.repairs.replace(earlyFiles.deleted.name)
   // A former master drops its ranges. Those of a replica have returned: see MissingLog.keepOnly.
-  if (!isMaster && !isRaft && !memory.replicaState.wasSlave)
-    missingLog.expire(Number.POSITIVE_INFINITY)
+  if (!isMaster && !isRaft && !memory.replicaState.wasSlave) missingLog.expire(Infinity)
   store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report }, 'The store is open and recovered')
   return {

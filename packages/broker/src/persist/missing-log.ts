@@ -130,7 +130,7 @@ export class MissingLog {
   }
 
   /**
-   * A replica keeps its returned ranges for the case that it is promoted, but only the part that its master lacks. Consumers
+   * A replica keeps its returned ranges in case it is promoted, but only the part that its master lacks. Consumers
    * have not skipped the rest, or the master has rewound them.
    */
   keepOnly(lacking: LogRange): void {
