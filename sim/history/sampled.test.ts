@@ -391,3 +391,17 @@ describe('a replica whose tables may lack a deletion copies the whole log after 
     { seed: 65289 },
   )
 })
+
+describe('a repair across a recreation drops the entries of the deleted topic', () => {
+  history(
+    'witness+standby',
+    'aged',
+    [
+      'put back the older commitlog of a0',
+      'stop b0',
+      'put back the older commitlog of b0',
+      'put back the older config of b0',
+    ],
+    { seed: 69851 },
+  )
+})

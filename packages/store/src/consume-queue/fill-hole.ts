@@ -77,8 +77,8 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
 /** Whether the last unit of the queue is that of a record before `physicalOffset`. */
 function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
   const { unit } = queue.context
-  if (queue.lastPosition >= physicalOffset || queue.minOffset() === queue.end) return false
-  if (!queue.unitNow(queue.end - 1)) return false
+  // `lastPosition` does not go back when the repair appends the records of a deleted topic.
+  if (queue.minOffset() === queue.end || !queue.unitNow(queue.end - 1)) return false
   return unit.size !== FILLER_SIZE && unit.physicalOffset < physicalOffset
 }
 
