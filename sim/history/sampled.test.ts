@@ -405,3 +405,12 @@ describe('a repair across a recreation drops the entries of the deleted topic', 
     { seed: 69851 },
   )
 })
+
+describe('a repair of the log does not wait for the rebuild of a queue', () => {
+  history(
+    'masters+standby',
+    'aged',
+    ['kill a0', 'put back the older commitlog of b0', 'put back the older consumequeue of b0'],
+    { seed: 71667 },
+  )
+})

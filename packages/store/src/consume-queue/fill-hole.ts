@@ -78,7 +78,13 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
 function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
   const { unit } = queue.context
   // `lastPosition` does not go back when the repair appends the records of a deleted topic.
-  if (queue.minOffset() === queue.end || !queue.unitNow(queue.end - 1)) return false
+  try {
+    if (queue.minOffset() === queue.end || !queue.unitNow(queue.end - 1)) return false
+  } catch (error) {
+    // The rebuild of a damaged block waits for this repair.
+    if (isRebuilding(error)) return false
+    throw error
+  }
   return unit.size !== FILLER_SIZE && unit.physicalOffset < physicalOffset
 }
 
