@@ -199,7 +199,9 @@ export class Consumer extends Client {
     if (response?.code !== SUCCESS && response?.code !== ResponseCode.QUERY_NOT_FOUND) return null
     const offset = Number(response.fields.get('offset') ?? 0)
     const before = this.positions.get(key) ?? 0
-    if (offset < before && server.isMaster) this.rewound.push(`${key} from ${before} to ${offset}`)
+    if (offset >= before || !server.isMaster) return offset
+    this.rewound.push(`${key} from ${before} to ${offset}`)
+    if (this.scene.cuts.size > 0) this.scene.ledger.note('partitioned rewind')
     return offset
   }
 }

@@ -43,6 +43,11 @@ const EXEMPTIONS: readonly Exemption[] = [
       [...ledger.messages.values()].some(({ deletion }) => deletion !== 'none'),
   },
   {
+    allows: 'a committed offset is lost',
+    reason: 'The offset was committed at a replica, which could not reach the master yet.',
+    applies: ({ ledger }) => ledger.has('replica commit') && ledger.has('partitioned rewind'),
+  },
+  {
     allows: 'a consumer has skipped messages',
     reason:
       'The group first read while the log was missing. Its client chose where to start, and the first offset was then also the last.',

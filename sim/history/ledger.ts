@@ -27,6 +27,7 @@ export interface Sent {
  * - `failover`: a replica or site that may have lagged took over.
  * - `promotion`: a `failover` to the other site.
  * - `replica commit`: a consumer has committed an offset at a broker that was not the master.
+ * - `partitioned rewind`: a consumer has found a lower offset than it had committed, while a link was cut.
  * - `emptied`: the operator has deleted the logs of all brokers.
  * - `kill`: a server ended without saving its tables.
  * - `early retention`: the operator has shortened the retention of one broker.
@@ -44,6 +45,7 @@ export type Circumstance =
   | 'failover'
   | 'promotion'
   | 'replica commit'
+  | 'partitioned rewind'
   | 'emptied'
   | 'kill'
   | 'early retention'
