@@ -257,6 +257,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     async (history, { site }) => {
       const { oracle, producer, scene } = history
       if (hasOnlyStandbys(history)) await history.switchTo(site, true)
+      scene.ledger.note('resent')
       for await (const { problems, records } of scene.admin(site).standby.resend()) {
         for (const { message } of problems) {
           const [, name, topic] = /^(\S+) .* has no topic ([^\s:]+)/.exec(message) ?? []

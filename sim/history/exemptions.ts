@@ -120,7 +120,7 @@ const EXEMPTIONS: readonly Exemption[] = [
       'The record of the deletion has expired with the messages, which the operator has then put back or resent.',
     applies: ({ brokers, ledger }, { haveExpired }) =>
       haveExpired === true &&
-      ledger.has('older log', 'rollback', 'early retention') &&
+      ledger.has('older log', 'rollback', 'resent') &&
       brokers.some(({ services }) => services?.deleted.size === 0),
   },
 ]

@@ -28,6 +28,7 @@ export interface Sent {
  * - `promotion`: a `failover` to the other site.
  * - `replica commit`: a consumer has committed an offset at a broker that was not the master.
  * - `partitioned rewind`: a consumer has found a lower offset than it had committed, while a link was cut.
+ * - `resent`: the operator has run `standby resend`.
  * - `emptied`: the operator has deleted the logs of all brokers.
  * - `kill`: a server ended without saving its tables.
  * - `early retention`: the operator has shortened the retention of one broker.
@@ -46,6 +47,7 @@ export type Circumstance =
   | 'promotion'
   | 'replica commit'
   | 'partitioned rewind'
+  | 'resent'
   | 'emptied'
   | 'kill'
   | 'early retention'
