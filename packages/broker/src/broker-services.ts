@@ -250,6 +250,7 @@ function positionServices(
   const replication = {
     replicas: replicasOf(parts),
     replicaAddresses: () => parts.copies.holders(),
+    replicaState: parts.ha.raft?.node.tables ?? parts.replicaState,
   }
   return {
     firstPulls,

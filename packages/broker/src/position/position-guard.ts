@@ -176,12 +176,14 @@ export class PositionGuard {
   }
 
   private isInLog(group: string, topic: string, queueId: number, offset: number): boolean {
-    const { logBreaks, role } = this.deps
+    const { deleted, logBreaks, role } = this.deps
     if (this.isNewInRecreated(group, topic, queueId, offset)) return false
     if (!role.isMaster && !role.isElected) return true
     const last = logBreaks.all.at(-1)
-    if (last === undefined) return true
+    if (last === undefined && deleted.endOf(topic) === undefined) return true
     const reader = logBreaks.readers.get(topic, group)?.get(queueId)
+    // A Raft group has no break for its start, so `mayBeFromStaleSlave` needs a way in.
+    if (last === undefined) return offset <= (reader?.to ?? -1) || !role.isElected
     return reader?.passed === last.id && offset <= reader.to && !this.isByHost(group)
   }
 
@@ -361,18 +363,22 @@ export class PositionGuard {
     return offset
   }
 
-  /** Whether a slave may have missed the deletion of the topic, and served its old messages while the master was down. */
+  /** Whether a replica may have missed the deletion of the topic, and served its old messages while the master was down. */
   private mayBeFromStaleSlave(position: Position, reader: QueueReader, committed: number): boolean {
     const { deleted, logBreaks, replicaState, role } = this.deps
     const deletedAt = deleted.endOf(position.topic)
-    if (deletedAt === undefined || role.isElected) return false
+    if (deletedAt === undefined) return false
     const isPush = this.isPush(position)
     if (!isPush && !isLite(position.request)) return false
-    const slaves = replicaState.standingAt(deletedAt)
-    if (isPush && committed > 0) return slaves !== 'beyond'
-    // Other consumers may seek, or would receive the whole topic again, so more evidence is needed.
-    if (reader.passed === logBreaks.current?.id) return false
-    return slaves === 'behind' || (slaves === 'unknown' && committed > 0)
+    // Other consumers may seek, so only their first pull is doubted.
+    const hasPulled = role.isElected ? reader.to >= 0 : reader.passed === logBreaks.current?.id
+    if (!isPush && hasPulled) return false
+    const replicas = replicaState.standingAt(deletedAt)
+    // Without an offset, the consumer would receive the whole topic again, so more evidence is needed.
+    if (committed <= 0) return replicas === 'behind'
+    // A slave can have caught up under an earlier master process, before the consumer returned.
+    const isEarlier = role.hasReplicas && deletedAt <= (logBreaks.current?.position ?? -1)
+    return replicas !== 'beyond' || isEarlier
   }
 
   private applies(one: LogBreak, position: Position, committed: number): boolean {

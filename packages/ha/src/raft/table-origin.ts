@@ -3,6 +3,7 @@ import type { NodeId, RaftCore, Refusal } from '@apogee/raft'
 import { type ConvertedMember, founderOf } from './converted-members.ts'
 import type { NodeGreeting } from './greeting.ts'
 import { isBehind, isEmpty, keptOf, lastPlaceOf } from './log-summary.ts'
+import { MissedRanges } from './missed-ranges.ts'
 import type { PersistentState, TablesAt } from './state-files.ts'
 
 /** A leader with damaged tables waits this long for a member that has complete ones. */
@@ -38,6 +39,8 @@ export class TableOrigin {
   private readonly deps: TableOriginDeps
   /** The end of each other member's log at its last greeting. */
   private readonly logEnds = new Map<NodeId, number>()
+  private readonly startEnd: number
+  private readonly missed = new MissedRanges()
   /** The members with converted stores, including this one. */
   private readonly converted = new Map<NodeId, ConvertedMember>()
   /** The members whose last greeting said that they lack the tables. */
@@ -50,6 +53,7 @@ export class TableOrigin {
   constructor({ converted, id }: Pick<NodeGreeting, 'converted' | 'id'>, deps: TableOriginDeps) {
     this.id = id
     this.deps = deps
+    this.startEnd = deps.core.end
     if (converted !== undefined) this.converted.set(id, converted)
   }
 
@@ -77,6 +81,15 @@ export class TableOrigin {
     const longer = [...this.logEnds].find(([, other]) => other > end)
     const id = longer?.[0] ?? this.unheard[0]
     return id === undefined ? null : `${id} may have messages that this member lacks`
+  }
+
+  /**
+   * Tells whether a member has run without the change of the tables that ends at `offset`. `unknown`: the change is older
+   * than this process, or a member has not greeted it.
+   */
+  standingAt(offset: number): 'beyond' | 'behind' | 'unknown' {
+    if (this.missed.includes(offset)) return 'behind'
+    return offset <= this.startEnd || this.unheard.length > 0 ? 'unknown' : 'beyond'
   }
 
   get isFounder(): boolean {
@@ -109,6 +122,7 @@ export class TableOrigin {
     const { core, node } = this.deps
     const { id, tables } = other
     this.logEnds.set(id, other.log?.end ?? 0)
+    this.missed.compared(core.end, other.log?.end ?? 0)
     if (other.converted === undefined) this.converted.delete(id)
     else this.converted.set(id, other.converted)
     if (tables?.source === 'none') this.lacking.add(id)
