@@ -20,7 +20,7 @@ import {
 } from './replication/tail-recovery.ts'
 import { planStart, type StartFacts, type StartPlan, type StartStep } from './start/plan-start.ts'
 import { configuredRoleOf } from './start/start-roles.ts'
-import { recoverTopics } from './topic/topic-recovery.ts'
+import { recoverQueues, recoverTopics } from './topic/topic-recovery.ts'
 
 /**
  * Makes the tables fit the recovered log, and waits until the topics are on disk. A master first takes back what only
@@ -65,10 +65,15 @@ export async function runStart(
   return steps.result
 }
 
-function hasLostTable({ store }: BaseServices, name: string): boolean {
-  return store.damageReport.open.some(
-    ({ file, isLost, kind }) => kind === 'table' && isLost && file?.endsWith(`/${name}.json`),
+/** Returns the finding of a table that no replica has repaired. */
+function damageOf({ store }: BaseServices, name: string): { isLost: boolean } | undefined {
+  return store.damageReport.open.find(
+    ({ file, kind }) => kind === 'table' && file?.endsWith(`/${name}.json`),
   )
+}
+
+function hasLostTable(base: BaseServices, name: string): boolean {
+  return damageOf(base, name)?.isLost === true
 }
 
 interface StepDeps extends StartDeps {
@@ -210,8 +215,12 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
   }
 
   async recoverTopics(): Promise<void> {
-    const { env, log } = this.deps
+    const { env, facts, log } = this.deps
     await recoverTopics({ ...this.base, clock: env.clock, log })
+    const isReverted = this.base.repairs.stateOf('topics') === 'reverted'
+    const damage = damageOf(this.base, 'topics')
+    const isOutdated = damage !== undefined && (damage.isLost || isReverted)
+    if (isOutdated && (!facts.isSlave || facts.isFounder)) recoverQueues({ ...this.base, log })
     await this.base.files.deleted.saveSoon()
     await this.base.files.topics.saveSoon()
   }

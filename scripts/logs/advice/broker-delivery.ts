@@ -91,6 +91,8 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   timer_roll_failed: DISK,
   topic_creation_refused:
     'Create the topic with `apogee topic create`, or set `autoCreateTopicEnable=true`. If a limit is reached, delete unused topics or raise `topicsMax` or `queuesMax`.',
+  topic_queues_recovered:
+    'Set the queue counts with `apogee topic create`. If there is a `detail`, the broker could not raise them: fix that cause first.',
   topic_recovered:
     "Verify the topic's queue count, permissions and message type, and correct them with `apogee topic create`.",
   topic_recreation_failed:

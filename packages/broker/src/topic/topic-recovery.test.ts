@@ -1,6 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
+import { applyNow } from '@apogee/env'
 import {
   CreateTopicRequestHeader,
   DeleteSubscriptionGroupRequestHeader,
@@ -10,9 +11,11 @@ import {
   SubscriptionGroupConfig,
 } from '@apogee/protocol'
 import type { RemotingClient, Response } from '@apogee/remoting'
+import { readWhole } from '@apogee/store'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
 import { placeOf, readsByte } from '../testing/bad-places.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
+import { defaultTopicSettings } from './topic-config.ts'
 
 const SEED = 40_500
 
@@ -195,3 +198,30 @@ test('a broker starts although a message of a topic that was made anew lies on a
   ok(services!.store.topics().includes('orders'))
   await world.stop()
 })
+
+for (const isReverted of [true, false]) {
+  test(`queues with messages become readable only if topics.json is outdated; outdated: ${isReverted}`, async () => {
+    const world = new BrokerWorld(SEED + 20)
+    const path = '/store/config/topics.json'
+    const resize = async (queues: number): Promise<void> => {
+      const { topics } = (await world.start()).services!
+      const sizes = { readQueueNums: queues, writeQueueNums: queues, attributes: new Map() }
+      topics.update([{ ...defaultTopicSettings, topicName: 'orders', ...sizes }])
+    }
+    await resize(2)
+    await world.stop()
+    const older = readWhole(world.host.disk, path, { readOnly: true })!
+    await resize(8)
+    const sent = await world.send(world.client('10.0.0.2'), 'orders', 'one', { queueId: 5 })
+    equal(sent.code, ResponseCode.SUCCESS)
+    await world.stop()
+    if (isReverted) applyNow(world.host.disk, [{ kind: 'replace', path, chunks: [older] }])
+    else {
+      await resize(2)
+      await world.stop()
+    }
+    const config = (await world.start()).services!.topics.select('orders')!
+    deepEqual([config.readQueueNums, config.writeQueueNums], [isReverted ? 6 : 2, 2])
+    await world.stop()
+  })
+}

@@ -45,6 +45,38 @@ export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
   }
 }
 
+/** For an outdated topic table: makes the queues readable that have messages, but were added after it was saved. */
+export function recoverQueues({
+  log,
+  store,
+  topics,
+}: Pick<TopicRecoveryDeps, 'log' | 'store' | 'topics'>): void {
+  for (const topic of store.topicNames()) {
+    const config = topics.select(topic)
+    if (config === undefined || topics.isSystemTopic(topic)) continue
+    const isHidden = (id: number): boolean =>
+      id >= config.readQueueNums &&
+      id !== RESOLUTION_QUEUE_ID &&
+      store.minOffset(topic, id) < store.maxOffset(topic, id)
+    const queues = Math.max(-1, ...store.queuesOf(topic).filter(isHidden)) + 1
+    if (queues === 0) continue
+    const { order, perm, topicFilterType, topicSysFlag, writeQueueNums } = config
+    const kept = { order, perm, topicFilterType, topicSysFlag, writeQueueNums }
+    const problem = topics.update([
+      { ...kept, topicName: topic, readQueueNums: queues, attributes: new Map() },
+    ])
+    log.warn(
+      {
+        event: 'topic_queues_recovered',
+        topic,
+        queues,
+        ...(problem && { detail: problem.detail }),
+      },
+      'An outdated topic table lacked queues that have messages; the broker raises the number of read queues',
+    )
+  }
+}
+
 /** Removes the queues of a topic. Records below `logEnd` that are still to come belong to the deleted topic, too. */
 export function removeQueues(
   { log, store }: Pick<TopicRecoveryDeps, 'log' | 'store'>,
