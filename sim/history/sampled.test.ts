@@ -414,3 +414,13 @@ describe('a repair of the log does not wait for the rebuild of a queue', () => {
     { seed: 71667 },
   )
 })
+
+describe('a restored primary that has standbyOf since a switch can be promoted', () => {
+  const switches = ['switch to b', 'follow the advice', 'switch to a']
+  history('single+standby', 'filled', [
+    ...switches,
+    'stop all',
+    'restore the backup on a0',
+    'give b0 an empty volume',
+  ])
+})

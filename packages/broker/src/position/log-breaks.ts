@@ -5,6 +5,8 @@ import { piecewiseText, writeRows } from '../persist/table-text.ts'
 import type { PersistedTable } from '../persist/tables.ts'
 
 const BREAKS_MAX = 16
+/** The file has this text between `apogee restore` and the first start. */
+export const RESTORED_MARK = '"lockId":"restored"'
 
 /** A start of the broker. Consumers may have read messages after `position` that this log does not have. */
 export interface LogBreak {

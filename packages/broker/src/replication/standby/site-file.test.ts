@@ -1,11 +1,13 @@
 import { deepEqual, equal, rejects, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ApogeeError, Prng, silentLogger } from '@apogee/base'
+import { applyNow } from '@apogee/env'
 import { drainPromises, SimClock, SimDisk } from '@apogee/env/sim'
 import { STANDBY_ID_BASE } from '@apogee/protocol'
-import { CONFIG_CHECKSUMS, ConfigChecksums } from '@apogee/store'
+import { CONFIG_CHECKSUMS, ConfigChecksums, prepareFolders } from '@apogee/store'
 import { BrokerConfig } from '../../config/broker-config.ts'
 import type { BrokerConfigValues } from '../../config/config-table.ts'
+import { LogBreaks } from '../../position/log-breaks.ts'
 import { NO_SITE, SiteFile, type SiteState, sharedEndOf, withSites } from './site-state.ts'
 
 type Values = Partial<BrokerConfigValues>
@@ -260,4 +262,19 @@ test('a file with malformed facts about the primary is damaged', async () => {
 test("the shared log ends where a former primary's own records begin", () => {
   const ends = [-1, 0, 400, 900].map((ownFrom) => sharedEndOf({ ownFrom }, 500))
   deepEqual(ends, [500, 0, 400, 500])
+})
+
+test('a restored store with standbyOf is a standby that can be promoted', () => {
+  const seeded = [false, true].map((isRestored) => {
+    const store = new Store()
+    const breaks = new LogBreaks()
+    breaks.markLoss(isRestored ? 'restored' : 'lost')
+    prepareFolders(store.disk, ['/store/config'])
+    const chunks = [Buffer.from(breaks.encode())]
+    applyNow(store.disk, [{ kind: 'replace', path: '/store/config/logBreaks.json', chunks }])
+    store.start({ standbyOf: '10.2.0.100:9876' })
+    equal(store.file.isStandby, true)
+    return store.file.state.isSeeded
+  })
+  deepEqual(seeded, [false, true])
 })

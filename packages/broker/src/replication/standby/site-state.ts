@@ -1,12 +1,13 @@
 // config/site.json: whether this broker's site is the primary. It overrides the role in the settings, so a switch needs
 // no edit of them. A broker that has never had contact with another site has no file.
 import { ApogeeError, type Logger, silentLogger } from '@apogee/base'
-import type { Env } from '@apogee/env'
+import type { Disk, Env } from '@apogee/env'
 import { STANDBY_ID_BASE } from '@apogee/protocol'
-import { CONFIG_CHECKSUMS, ConfigChecksums, ConfigFile } from '@apogee/store'
+import { CONFIG_CHECKSUMS, ConfigChecksums, ConfigFile, readIfPossible } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { nameServers } from '../../config/name-server-addresses.ts'
 import { followerId } from '../../config/raft-group.ts'
+import { RESTORED_MARK } from '../../position/log-breaks.ts'
 
 const OTHER_SITES_MAX = 4
 
@@ -134,7 +135,9 @@ export class SiteFile {
     this.configured = brokerRole === 'SLAVE' ? 'slave' : 'master'
     if (enableDLegerCommitLog) this.configured = 'member'
     this.isSyncMaster = brokerRole === 'SYNC_MASTER'
-    this.state = isRehearsal ? NO_SITE : withSetting(this.read(root), standbyOf)
+    this.state = isRehearsal
+      ? NO_SITE
+      : withSetting(this.read(root), standbyOf, () => isRestored(deps.disk, root))
     this.isStandby = this.state.role === 'standby'
     applyRole(config, this.state)
     config.inherit(this.state.followed?.settings ?? {})
@@ -187,7 +190,7 @@ export class SiteFile {
 }
 
 /** Adding standbyOf makes a standby. Changing it only changes the address, and removing it promotes nothing. */
-function withSetting(state: SiteState, standbyOf: string): SiteState {
+function withSetting(state: SiteState, standbyOf: string, hasTables: () => boolean): SiteState {
   if (standbyOf === '' || standbyOf === state.standbyOf) return state
   const others = state.otherSites.filter((site) => site !== state.standbyOf)
   const next = { ...state, standbyOf, otherSites: withSites(others, standbyOf) }
@@ -195,7 +198,18 @@ function withSetting(state: SiteState, standbyOf: string): SiteState {
     return { ...next, followed: undefined, formerStandbyOf: state.standbyOf }
   if (state.standbyOf !== '' || state.role === 'standby') return next
   const wasPrimary = state !== NO_SITE
-  return { ...next, role: 'standby', ownFrom: wasPrimary ? 0 : -1, isSeeded: wasPrimary }
+  return {
+    ...next,
+    role: 'standby',
+    ownFrom: wasPrimary ? 0 : -1,
+    isSeeded: wasPrimary || hasTables(),
+  }
+}
+
+/** A backup has the primary's tables, but not its role. Both sites may have standbyOf, so one must be promotable. */
+function isRestored(disk: Disk, root: string): boolean {
+  const text = readIfPossible(disk, `${root}/config/logBreaks.json`, { readOnly: true })
+  return text?.includes(RESTORED_MARK) === true
 }
 
 function applyRole(config: BrokerConfig, { group, role }: SiteState): void {
