@@ -9,7 +9,7 @@ import type { TopicConfigManager } from './topic-config-manager.ts'
 export interface TopicRecoveryDeps {
   topics: TopicConfigManager
   deleted: DeletedTopics
-  /** See MissingLog. A slave has none. */
+  /** See MissingLog. */
   missingLog?: { formerStart(logStart: number): number }
   store: MessageStore
   log: Logger
