@@ -424,3 +424,12 @@ describe('a restored primary that has standbyOf since a switch can be promoted',
     'give b0 an empty volume',
   ])
 })
+
+describe('a master with an older log and config serves the repaired messages of a recreated topic', () => {
+  history(
+    'sync+standby',
+    'aged',
+    ['stop a0', 'put back the older commitlog of a0', 'put back the older config of a0'],
+    { seed: 80455 },
+  )
+})

@@ -12,7 +12,7 @@ import { raftFolder } from './config/raft-group.ts'
 import { apacheReplicaOf } from './handover/apache-replica.ts'
 import { boundOffsets, lowerOffsets } from './offset/bound-offsets.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
-import { repairBeforeServing } from './replication/repair-before-serving.ts'
+import { repairBeforeServing, type UnknownBounds } from './replication/repair-before-serving.ts'
 import {
   TailRecovery,
   type TailRecoveryDeps,
@@ -38,6 +38,7 @@ export async function runStart(
     endMissing: report.endMissing,
     isOlder: report.isOlder,
     lacksQueueBounds: report.lacksQueueBounds,
+    hasDamagedLog: store.lacksRecords,
     tailRecovery: replicaState.tailRecovery,
     isStandby: siteFile.isStandby,
     hasOwnTail: siteFile.state.ownFrom >= 0,
@@ -88,6 +89,8 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
   result: TailRecoveryResult = { recoversTail: false, truncation: null, haPort: null }
   private readonly base: BaseServices
   private readonly deps: StepDeps
+  /** Whether a slave knew of deleted topics that this master did not. */
+  private hasLearnedDeletions = false
   private tailDeps: (BaseServices & TailRecoveryDeps) | null = null
 
   constructor(base: BaseServices, deps: StepDeps) {
@@ -164,7 +167,9 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
     // A lost file takes long to fetch, so that begins before a slave connects.
     if (store.damageReport.open.some(({ kind }) => kind === 'log_file')) copies.serve(store)
     this.tailDeps = { ...base, answer, copies, env, log, flush, endMissing: facts.endMissing }
+    const deletions = base.deleted.changes
     this.result = await new TailRecovery(config, this.tailDeps).run()
+    this.hasLearnedDeletions = base.deleted.changes !== deletions
   }
 
   /** Ends the repairs that no slave has completed. Rejects with CONFIG_FILE_DAMAGED instead of serving without a table. */
@@ -178,10 +183,19 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
   }
 
   async repairQueueBounds(): Promise<void> {
+    await this.repairLog('checksums')
+  }
+
+  /** The queues of a recreated topic have the bounds of the deleted one, until the repair replaces their entries. */
+  async repairRecreated(): Promise<void> {
+    if (this.hasLearnedDeletions) await this.repairLog('deletion')
+  }
+
+  private async repairLog(cause: UnknownBounds): Promise<void> {
     assert(this.tailDeps !== null, 'queues are repaired before the tail recovery')
     if (this.result.truncation !== null) return
     const deps = { ...this.tailDeps, clock: this.deps.env.clock }
-    await repairBeforeServing(this.base.config.values.haTakeBackTimeout, deps)
+    await repairBeforeServing(this.base.config.values.haTakeBackTimeout, cause, deps)
   }
 
   advanceQueues(): void {

@@ -160,7 +160,7 @@ export const replicationKeys = {
     default: 30_000,
     unit: 'ms',
     own: true,
-    help: 'Timeout for tail recovery, in which a starting master copies messages that only its slaves have. Before serving clients, it waits this long for a slave that is known to be ahead, or for all slaves after a power failure. A master that has lost `apogee.queues`, or its last log files after a crash, also waits this long for copies of damaged records, and then fails with `STORE_REPAIR_PENDING`. 0 disables tail recovery.',
+    help: 'Timeout for tail recovery, in which a starting master copies messages that only its slaves have. Before serving clients, it waits this long for a slave that is known to be ahead, or for all slaves after a power failure. A master that has lost `apogee.queues`, or its last log files after a crash, or has a damaged log and an outdated list of deleted topics, also waits this long for copies of damaged records, and then fails with `STORE_REPAIR_PENDING`. 0 disables tail recovery.',
   },
   haMetadataIntervalMs: {
     type: 'int',

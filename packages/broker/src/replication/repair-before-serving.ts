@@ -13,6 +13,13 @@ interface RepairBeforeServingDeps {
   copies: RecordCopies
 }
 
+/** Why the bounds of a queue may be unknown. */
+const CAUSES = {
+  checksums: 'the checksums of the consume queues are missing',
+  deletion: 'the consume queues were built without knowing that a topic was deleted',
+} as const
+export type UnknownBounds = keyof typeof CAUSES
+
 /**
  * Waits until the slaves have repaired the log of a starting master, or have no copy. A queue that does not know its bounds
  * would otherwise let consumers skip its first messages, and give the offsets of its last ones to new messages.
@@ -20,12 +27,13 @@ interface RepairBeforeServingDeps {
  */
 export async function repairBeforeServing(
   waitMs: number,
+  cause: UnknownBounds,
   { clock, copies, log, store }: RepairBeforeServingDeps,
 ): Promise<void> {
   if (waitMs === 0 || !store.lacksRecords) return
   log.warn(
-    { event: 'log_repair_awaited', waitMs },
-    'The commit log is damaged and the checksums of the consume queues are missing; the master repairs the log from its slaves before serving clients',
+    { event: 'log_repair_awaited', waitMs, reason: CAUSES[cause] },
+    'The commit log is damaged and the bounds of the consume queues are unknown; the master repairs the log from its slaves before serving clients',
   )
   copies.serve(store)
   const { replication } = store
@@ -37,10 +45,7 @@ export async function repairBeforeServing(
       progressMs = clock.monotonicMs()
     }
     if (clock.monotonicMs() - progressMs >= waitMs)
-      throw pendingError(
-        store,
-        'the commit log is damaged, the checksums of the consume queues are missing',
-      )
+      throw pendingError(store, `the commit log is damaged, ${CAUSES[cause]}`)
     await sleep(clock, POLL_MS)
   }
 }

@@ -9,6 +9,7 @@ const MASTER: StartFacts = {
   isStandby: false,
   hasOwnTail: false,
   endsAtFork: false,
+  hasDamagedLog: false,
   hasOlderBreaks: false,
   hasLostOffsets: false,
   logEnd: 500,
@@ -51,6 +52,7 @@ const CASES: [title: string, facts: Partial<StartFacts>, steps: string][] = [
     { lacksQueueBounds: true },
     ofMaster('', 'repairQueueBounds'),
   ],
+  ['a master with a damaged log', { hasDamagedLog: true }, ofMaster('', 'repairRecreated')],
   ['a master that was in a converted group', { isConverted: true }, ofMaster()],
   ['a promoted slave', { wasSlave: true }, ofMaster(`takeOverTopics ${LOSS}`)],
   [
@@ -148,6 +150,7 @@ const BEFORE: [StartStep, ...StartStep[]][] = [
   ['recoverTail', 'giveUpRepairs', 'repairQueueBounds', 'recordStart', 'foundReplicaSet'],
   ['giveUpRepairs', 'advanceQueues', 'recoverTopics'],
   ['repairQueueBounds', 'advanceQueues'],
+  ['giveUpRepairs', 'repairRecreated', 'recoverTopics'],
   ['advanceQueues', 'recoverTopics', 'boundOffsets'],
   ['recoverTail', 'recordLostBreaks'],
   ['recordLostBreaks', 'recordStart'],

@@ -11,6 +11,8 @@ export interface StartFacts
     Pick<RecoveryReport, 'endMissing' | 'isOlder' | 'lacksQueueBounds'> {
   readonly tailRecovery: PendingTailRecovery | null
   readonly isStandby: boolean
+  /** Records or files of the log wait for a repair. */
+  readonly hasDamagedLog: boolean
   /** A former primary whose log may have messages that the other site never had. */
   readonly hasOwnTail: boolean
   /** The log was shortened to a fork, and has not grown since. */
@@ -52,6 +54,7 @@ export type StartStep =
   | 'recoverTail'
   | 'recoverTopics'
   | 'repairQueueBounds'
+  | 'repairRecreated'
   | 'rewindRecreated'
   | 'rewindReturned'
   | 'saveLoss'
@@ -100,9 +103,10 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     // Before recoverTail, which removes the evidence: endMissing and the pending tail recovery.
     saveLoss: mayHaveLoss,
     recoverTail: isMaster,
-    // These two do nothing if recoverTail has asked for a restart, which tries the slaves again.
+    // These three do nothing if recoverTail has asked for a restart, which tries the slaves again.
     giveUpRepairs: isMaster,
     repairQueueBounds: isMaster && facts.lacksQueueBounds,
+    repairRecreated: isMaster && facts.hasDamagedLog,
     // After the steps above, which can extend the log and replace the tables.
     advanceQueues: isMaster || isFounder,
     recoverTopics: true,

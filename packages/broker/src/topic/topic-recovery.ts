@@ -41,7 +41,8 @@ export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
       continue
     }
     // Remove them even if the name is in use again: messages of the deleted topic must not appear in the new one.
-    removeQueues(deps, topic)
+    // Later records can still arrive with a repair, and belong to the new topic.
+    removeQueues(deps, topic, deletedEnd)
   }
 }
 
