@@ -11,6 +11,7 @@ import { flushTables } from './broker-tables.ts'
 import { raftFolder } from './config/raft-group.ts'
 import { apacheReplicaOf } from './handover/apache-replica.ts'
 import { boundOffsets, lowerOffsets } from './offset/bound-offsets.ts'
+import { rewindGroups } from './offset/discard-offsets.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
 import { repairBeforeServing, type UnknownBounds } from './replication/repair-before-serving.ts'
 import {
@@ -133,13 +134,12 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
   /** Rewinds the groups of each topic that may have been recreated since the offset table was saved. */
   rewindRecreated(): void {
     const { base } = this
-    const { deleted, offsets, store, topics } = base
+    const { deleted, offsets, topics } = base
     const isUnsure = hasLostTable(base, 'topics') || hasLostTable(base, 'deletedTopics')
-    for (const { group, offsets: queues, topic } of offsets.all()) {
+    for (const topic of new Set(Array.from(offsets.all(), (entry) => entry.topic))) {
       if (topics.isSystemTopic(topic)) continue
-      if (!isUnsure && deleted.endOf(topic) === undefined) continue
-      for (const [queueId] of queues.entries())
-        offsets.commitOffset(group, topic, queueId, store.minOffset(topic, queueId))
+      if (isUnsure || deleted.endOf(topic) !== undefined)
+        rewindGroups({ offsets, log: this.deps.log }, topic)
     }
   }
 

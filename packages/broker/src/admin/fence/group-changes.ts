@@ -1,6 +1,7 @@
 import type { RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
+import { discardOffsets } from '../../offset/discard-offsets.ts'
 import type { TableFile } from '../../persist/table-file.ts'
 import type { TableRepairs } from '../../persist/table-repairs.ts'
 import type { PopService } from '../../pop/pop-service.ts'
@@ -51,14 +52,14 @@ export class GroupChanges implements MasterService {
     // Apache's broker and earlier versions write no fence, so a reverted table may predate any of their deletions.
     if (repairs.stateOf('consumerOffset') === 'reverted')
       for (const [topic, end] of deleted.entries())
-        if (!fenceLog.hasFenceAt(end)) this.discardOffsets(topic)
+        if (!fenceLog.hasFenceAt(end)) discardOffsets(this.deps, topic)
     let isChanged = false
     for (const { fence, position } of fenceLog.unapplied) {
       if (fence.kind !== 'delete-topics') continue
       const topics: string[] = []
       for (const topic of fence.topics) {
         if (deleted.voidsBelow(topic) < position) topics.push(topic)
-        else if (!offsets.isHandWritten) this.discardOffsets(topic)
+        else if (!offsets.isHandWritten) discardOffsets(this.deps, topic)
       }
       if (topics.length === 0) continue
       log.info(
@@ -117,28 +118,6 @@ export class GroupChanges implements MasterService {
   }
 
   /**
-   * For a deletion that only the offset table lacks. If the topic was recreated, its groups are rewound: without an offset,
-   * a group that consumes the new topic could start at its end.
-   */
-  private discardOffsets(topic: string): void {
-    const { log, offsets, topics } = this.deps
-    if (topics.select(topic) === undefined) {
-      offsets.cleanOffsetByTopic(topic)
-      return
-    }
-    const groups = offsets.whichGroupByTopic(topic)
-    for (const entry of groups.flatMap((group) => offsets.entryOf(group, topic))) {
-      const { group } = entry
-      const before = [...entry.offsets]
-      offsets.merge([{ group, topic, offsets: before.map(([queueId]) => [queueId, 0] as const) }])
-      log.warn(
-        { event: 'offsets_of_deleted_topic', topic, group, before: Object.fromEntries(before) },
-        'The offset table is older than the deletion of a topic that was recreated; a group restarts at its first message',
-      )
-    }
-  }
-
-  /**
    * A lost fence does not say which topic was deleted. But if the offset table is older than the first message of a topic,
    * its offsets count the messages of an earlier topic of that name.
    */
@@ -147,7 +126,7 @@ export class GroupChanges implements MasterService {
     for (const topic of new Set(Array.from(offsets.all(), (entry) => entry.topic))) {
       const queueIds = store.queuesOf(topic)
       const isLater = (queueId: number): boolean => offsetAt(store, topic, queueId, position) === 0
-      if (queueIds.length > 0 && queueIds.every(isLater)) this.discardOffsets(topic)
+      if (queueIds.length > 0 && queueIds.every(isLater)) discardOffsets(this.deps, topic)
     }
   }
 
