@@ -433,3 +433,7 @@ describe('a master with an older log and config serves the repaired messages of 
     { seed: 80455 },
   )
 })
+
+describe('a Raft group skips nothing with the offsets of a member that missed a recreation', () => {
+  history('raft', 'unmounted', ['consume', 'kill a1', 'recreate the topic'], { seed: 68504 })
+})

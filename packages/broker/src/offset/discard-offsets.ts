@@ -24,7 +24,9 @@ export function rewindGroups({ log, offsets }: Omit<Owners, 'topics'>, topic: st
     const { group } = entry
     const before = [...entry.offsets]
     if (before.every(([, offset]) => offset === 0)) continue
-    offsets.merge([{ group, topic, offsets: before.map(([queueId]) => [queueId, 0] as const) }])
+    // The removal also drops pending resets, which would restore the old offsets.
+    offsets.removeTable(topic, group)
+    for (const [queueId] of before) offsets.commitOffset(group, topic, queueId, 0)
     log.warn(
       { event: 'offsets_of_deleted_topic', topic, group, before: Object.fromEntries(before) },
       'The offset table is older than the deletion of a topic that was recreated; a group restarts at its first message',

@@ -22,12 +22,14 @@ export interface TopicRecoveryDeps {
  * queues as the store has.
  *
  * Queues that hold only messages of a deleted topic are removed instead. Java: none; Apache would not serve such queues.
+ * Resolves to the topics whose queues were removed.
  */
-export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
+export async function recoverTopics(deps: TopicRecoveryDeps): Promise<string[]> {
   const { deleted, missingLog, store, topics } = deps
   const logStart = missingLog?.formerStart(store.minPhysicalOffset) ?? store.minPhysicalOffset
   deleted.fit(Math.min(logStart, store.expiredBelow), store.maxPhysicalOffset)
   const slices = new TimeSlices(deps.clock)
+  const removed: string[] = []
   for (const topic of store.topicNames()) {
     if (slices.isOver()) await slices.next()
     const end = deleted.endOf(topic) ?? 0
@@ -43,7 +45,9 @@ export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
     // Remove them even if the name is in use again: messages of the deleted topic must not appear in the new one.
     // Later records can still arrive with a repair, and belong to the new topic.
     removeQueues(deps, topic, deletedEnd)
+    removed.push(topic)
   }
+  return removed
 }
 
 /** For an outdated topic table: makes the queues readable that have messages, but were added after it was saved. */

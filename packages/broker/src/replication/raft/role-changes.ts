@@ -5,6 +5,7 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followerId } from '../../config/raft-group.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
 import type { BrokerAddresses } from '../../name-servers/registration.ts'
+import { discardOffsets } from '../../offset/discard-offsets.ts'
 import type { MissingLog } from '../../persist/missing-log.ts'
 import { recoverTopics, type TopicRecoveryDeps } from '../../topic/topic-recovery.ts'
 import { forJoiningMember, forRole, install } from '../master-only.ts'
@@ -136,8 +137,9 @@ export class RoleChanges {
     const { config, topics } = services
     const { term } = member.node
     await inSlices(clock, member.tables.awaitSweep())
+    let cleaned: string[] = []
     try {
-      await recoverTopics({ ...services, clock, log })
+      cleaned = await recoverTopics({ ...services, clock, log })
     } catch (error) {
       log.error(
         { event: 'topic_recovery_failed', err: error },
@@ -155,6 +157,8 @@ export class RoleChanges {
     topics.dataVersion.stateVersion = Math.max(topics.dataVersion.stateVersion, term)
     topics.dataVersion.next()
     member.tables.beginTerm()
+    // The group may have continued with the offsets of a member that missed the deletion.
+    for (const topic of cleaned) discardOffsets({ ...services, log }, topic)
     services.stats.restartRates()
     await this.startServices(isOver)
   }

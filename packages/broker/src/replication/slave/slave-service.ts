@@ -26,7 +26,7 @@ export interface SlaveServiceDeps
   /** Holds whether the master is there; this service updates it. */
   watch: MasterWatch
   /** Creates the topics that have queues in the store but are missing in the topic table. */
-  recoverTopics: () => Promise<void>
+  recoverTopics: () => Promise<unknown>
 }
 
 /**
