@@ -21,7 +21,7 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   standby: [30, 35],
   'failover:timed': [],
   'failover:proxy': [],
-  'failover:proxy-timed': [],
+  'failover:proxy-timed': [171048849],
   dedup: [11, 931419145],
   combinations: [849511279],
   'combinations:pairs': [],

@@ -91,6 +91,12 @@ export class Applications {
     }
   }
 
+  /** Returns a test for the bodies of the sends that begin after this call. */
+  sendsFromNow(): (body: string) => boolean {
+    const first = this.count
+    return (body) => Number.parseInt(body.slice(1), 10) >= first
+  }
+
   private entryPoint(nameServer: number): EntryPoint {
     const { nameservers, proxies } = this.cluster
     return { address: proxies?.address ?? nameservers[nameServer]!, isProxy: proxies !== null }

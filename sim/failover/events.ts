@@ -11,8 +11,6 @@ import { CLIENTS, type Client, type Ledger } from './ledger.ts'
 import { hitsProxy, pick, type Step } from './plan.ts'
 import { logEndOf, type Replicas, type Topology } from './topology.ts'
 
-const IN_FLIGHT_MS = 100
-
 interface Event extends Step {
   readonly prng: Prng
   readonly replicas: Replicas
@@ -149,12 +147,11 @@ export class Events {
     const current = CLIENTS.filter(
       (group) => consumers === 'running' && !ledger.missing(older, [group]),
     )
+    // The old leader may have stored the message of an earlier send, and made it invisible for POP.
+    const isLater = applications.sendsFromNow()
     for (const _ of applications.java.routes.get(TOPIC)!.write) void applications.send('java')
-    // The old leader's last responses are still in flight. It may have made those messages invisible for POP.
-    await cluster.sleep(IN_FLIGHT_MS)
-    const byOldLeader = ledger.acknowledged.size
-    await cluster.sleep(SEND_GAP_MS - IN_FLIGHT_MS)
-    const sent = [...ledger.acknowledged.keys()].slice(byOldLeader)
+    await cluster.sleep(SEND_GAP_MS)
+    const sent = [...ledger.acknowledged.keys()].filter(isLater)
     if (sent.length === 0) ledger.fail('failover: no send has succeeded 3 s after the kill')
     await cluster.sleep(CONSUME_GAP_MS - SEND_GAP_MS)
     const missing = ledger.missing(sent, current)
