@@ -52,11 +52,7 @@ export class Observer {
     const tables = await readTables(session, ledger, this.member)
     for (const { name, text } of changedEntries(ledger.tables, tables))
       this.add('state', ledger.streams.find(({ topic }) => topic === name)?.topic, text)
-    // The broker checks back with this producer from now on.
-    const producerDataSet = [{ groupName: PRODUCER_GROUP }]
-    const heartbeat = { clientID: 'observer', producerDataSet, consumerDataSet: [] }
-    const body = Buffer.from(JSON.stringify(heartbeat))
-    await session.call(this.member, { code: RequestCode.HEART_BEAT, body })
+    await this.sendHeartbeat()
     await this.eachStream(Boolean, async (stream) => {
       if (stream.kind === 'pop') return await this.receive(stream)
       if (!isDirect(stream)) return await this.readDeferred(stream)
@@ -72,6 +68,14 @@ export class Observer {
       await this.search(stream, `key-of-${stream.topic}`, all)
       for (const message of all) await this.search(stream, message.name, [message])
     })
+  }
+
+  /** Makes the broker check transactions back with this producer. */
+  private async sendHeartbeat(): Promise<void> {
+    const producerDataSet = [{ groupName: PRODUCER_GROUP }]
+    const heartbeat = { clientID: 'observer', producerDataSet, consumerDataSet: [] }
+    const body = Buffer.from(JSON.stringify(heartbeat))
+    await this.deps.session.call(this.member, { code: RequestCode.HEART_BEAT, body })
   }
 
   private async sendNext(stream: Stream): Promise<void> {
@@ -102,7 +106,12 @@ export class Observer {
   private async readDeferred(stream: Stream): Promise<void> {
     const missing = new Set(this.required(stream))
     await this.pull(stream, '*', {
-      isDone: async () => missing.size === 0 || (await this.deps.areGivenUp([...missing])),
+      isDone: async () => {
+        if (missing.size === 0) return true
+        // A master that restarts after a repair forgets its producers.
+        if (stream.kind === 'transaction') await this.sendHeartbeat()
+        return await this.deps.areGivenUp([...missing])
+      },
       onMessage: (_message, sent) => missing.delete(sent),
     })
     this.addMissing(missing, 'is not delivered')
