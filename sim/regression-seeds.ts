@@ -30,7 +30,7 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   damage: [30, 59, 69, 113, 849511293, 852243141, 857371813, 974664581, 171048921],
   'damage:rebuild': [10, 89],
   raft: [46298, 63628],
-  'raft:witness': [807, 5638, 20909],
+  'raft:witness': [807, 5638, 20909, 171060103],
   replication: [186093, 186656, 194021, 204564, 237147],
   'replication:stores': [774612494, 862449224, 931418965, 974665757],
 }

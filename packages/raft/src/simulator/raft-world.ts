@@ -201,7 +201,7 @@ export class RaftWorld implements NodeHost {
   }
 
   leads(node: SimRaftNode, term: number): void {
-    this.truth.leads(node, term)
+    this.truth.leads(node, term, this.nodes)
     this.count('elections')
   }
 

@@ -60,9 +60,15 @@ export class Truth {
    * A leader has everything that was committed in earlier terms. It may lack entries of later terms: when votes arrive
    * late, other nodes may have elected the next leader already.
    */
-  leads(node: SimRaftNode, term: number): void {
+  leads(node: SimRaftNode, term: number, nodes: readonly SimRaftNode[]): void {
     const other = this.leaders.get(term)
-    demand(other === undefined || other === node.id, 'two leaders in one term', term, other)
+    // If the first leader lost its disk before any node had its entries, the group bootstraps again and may reuse the term.
+    const isTraceless =
+      this.end === 0 &&
+      nodes.some(({ damages, id }) => id === other && damages > 0) &&
+      nodes.every((one) => one === node || one.end === 0)
+    const isOnly = other === undefined || other === node.id || isTraceless
+    demand(isOnly, 'two leaders in one term', term, other)
     this.leaders.set(term, node.id)
     const needed = this.ends.findLast((past) => past.term < term)?.end ?? 0
     demand(node.end >= needed, 'a leader lacks what is committed', node.id, node.end, needed)
