@@ -32,5 +32,5 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   raft: [46298, 63628],
   'raft:witness': [807, 5638, 20909, 171060103],
   replication: [186093, 186656, 194021, 204564, 237147],
-  'replication:stores': [774612494, 862449224, 931418965, 974665757],
+  'replication:stores': [774612494, 862449224, 931418965, 974665757, 171050538],
 }

@@ -119,6 +119,8 @@ function prepareInRecovery(
   const context = queue.context
   const first = !context.putAgain.has(queue)
   if (first) context.putAgain.add(queue)
+  // No checkpoint has covered this queue, so a killed process may have created its folders without syncing them.
+  if (first && queue.sums === null) queue.namedThrough = -1
   if (queueOffset <= queue.end) {
     if (queueOffset === queue.end && !first) return true
     if (isOffsetReused(queue, queueOffset, physicalOffset)) return false

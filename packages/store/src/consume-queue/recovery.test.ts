@@ -323,3 +323,26 @@ test('garbage in the folders gives queues or coded errors, never anything else',
     }
   }
 })
+
+test('a queue that starts midway survives a kill before its first sync and a later power cut', () => {
+  const world = makeWorld(1)
+  const record = { topic: 'T', queueId: 0, queueOffset: 3, physicalOffset: 5000, size: 10 }
+  const open = (): ConsumeQueues => {
+    const queues = openQueues(world, { isReplica: () => true })
+    queues.setLogRange(4096, 5010)
+    return queues
+  }
+  const first = open()
+  put(first, { ...record, tagsCode: 0 })
+  equal(flush(world, first, { sync: false, all: true }), null)
+  world.disk = world.disk.crash(processKill(new Prng(1)), world.clock)
+
+  const second = open()
+  second.beginRecovery()
+  put(second, { ...record, tagsCode: 0 })
+  second.endRecovery(5010)
+  equal(flush(world, second), null)
+  const choice = { ...powerCut(new Prng(1)), keep: 0, damage: 0, keepNames: 0 }
+  world.disk = world.disk.crash(choice, world.clock)
+  deepEqual(unitsOf(world, open(), 'T', 0), [[3, 5000, 10, 0]])
+})
