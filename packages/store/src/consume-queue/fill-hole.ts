@@ -1,4 +1,5 @@
 import { writeInt32, writeInt64 } from '@apogee/base'
+import { RECORD_MIN_SIZE } from '@apogee/protocol'
 import { writeAt } from '../file-access.ts'
 import { isRebuilding } from './block-check.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
@@ -31,7 +32,7 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   )
     return
   // The topic was deleted and created again inside the repaired range.
-  if (queueOffset === 0 && endsBefore(queue, physicalOffset)) beginAnew(queue, 0)
+  if (isRecreated(queue, queueOffset, record)) beginAnew(queue, queueOffset)
   // The records between the end of the queue and this one are still damaged, or lost.
   const gap = queueOffset - queue.end
   const hasUnits = queue.minOffset() < queue.end && queue.lastPosition < physicalOffset
@@ -72,6 +73,17 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   const difference = sumOf(bytes, 0, queueOffset, queueOffset + 1) - fillerSum
   sums.adjust(context.sums, queueOffset, difference | 0)
   sums.lowerPlaces(context.sums, queueOffset, physicalOffset)
+}
+
+/**
+ * Whether the record belongs to a later queue of the same name. Its first records can be in a part of the damaged range that
+ * no replica has any more.
+ */
+function isRecreated(queue: ConsumeQueue, queueOffset: number, record: RepairedRecord): boolean {
+  const { damagedFrom, physicalOffset } = record
+  if (queueOffset === 0) return endsBefore(queue, physicalOffset)
+  const hasRoom = queueOffset * RECORD_MIN_SIZE <= physicalOffset - damagedFrom
+  return queueOffset < queue.end && hasRoom && endsBefore(queue, damagedFrom)
 }
 
 /** Whether the last unit of the queue is that of a record before `physicalOffset`. */
