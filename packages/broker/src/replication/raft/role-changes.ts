@@ -5,6 +5,7 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followerId } from '../../config/raft-group.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
 import type { BrokerAddresses } from '../../name-servers/registration.ts'
+import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { discardOffsets } from '../../offset/discard-offsets.ts'
 import type { MissingLog } from '../../persist/missing-log.ts'
 import { recoverTopics, type TopicRecoveryDeps } from '../../topic/topic-recovery.ts'
@@ -30,6 +31,7 @@ interface RoleServices extends Omit<TopicRecoveryDeps, 'clock' | 'log'> {
   claim: { readonly hasMessages: boolean }
   masterServices: MasterServices
   missingLog: MissingLog
+  offsets: ConsumerOffsetManager
   site: { readonly writes: { readonly isStopped: boolean; onChange: () => void } }
   stats: { restartRates(): void }
   fenceLog: { catchUpWithLog(isOver: () => boolean): Promise<void> }
