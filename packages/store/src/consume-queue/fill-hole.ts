@@ -76,8 +76,8 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
 }
 
 /**
- * Whether the record belongs to a later queue of the same name. Its first records can be in a part of the damaged range that
- * no replica has any more.
+ * Whether the record belongs to a later queue of the same name. Its first records can be in a part of the damaged range
+ * that no replica has any more.
  */
 function isRecreated(queue: ConsumeQueue, queueOffset: number, record: RepairedRecord): boolean {
   const { damagedFrom, physicalOffset } = record
