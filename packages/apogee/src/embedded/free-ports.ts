@@ -1,5 +1,7 @@
 import { asPromise, type Env, type Listener } from '@apogee/env'
 
+const START_ATTEMPTS = 3
+
 /**
  * Finds ports of 127.0.0.1 that are free at this moment. Every broker of a Raft group has the ports of all members in
  * its configuration, so they must be known before any of the brokers listens.
@@ -16,4 +18,16 @@ export async function freePorts(net: Env['net'], count: number): Promise<number[
   )
   await Promise.all(listeners.map((one) => new Promise<void>((done) => one.close(done))))
   return ports
+}
+
+/** Calls `start` again if a port is in use, because a parallel test can take a free port before a broker listens on it. */
+export async function retryOnTakenPort<T>(start: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await start()
+    } catch (error) {
+      const isPortTaken = /BIND_FAILED|EADDRINUSE/.test(String((error as { code?: unknown }).code))
+      if (!isPortTaken || attempt === START_ATTEMPTS) throw error
+    }
+  }
 }

@@ -23,11 +23,14 @@ import type { ClusterOptions } from './options/cluster-options.ts'
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   // Load the code of the brokers on the first call: programs that only send and consume do not need it.
-  const [{ EmbeddedCluster }, { clusterSettings }] = await Promise.all([
+  const [{ EmbeddedCluster }, { retryOnTakenPort }, { clusterSettings }] = await Promise.all([
     import('./embedded-cluster.ts'),
+    import('./free-ports.ts'),
     import('./options/settings.ts'),
   ])
-  const cluster = new EmbeddedCluster(clusterSettings(options))
-  await cluster.start()
-  return cluster
+  return await retryOnTakenPort(async () => {
+    const cluster = new EmbeddedCluster(clusterSettings(options))
+    await cluster.start()
+    return cluster
+  })
 }

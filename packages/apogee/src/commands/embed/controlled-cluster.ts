@@ -2,7 +2,6 @@ import { ApogeeError, compareText, type UserLogger } from '@apogee/base'
 import type { Cluster } from '../../embedded/cluster.ts'
 import type { StoredMessage } from '../../embedded/inspect/messages.ts'
 import type { ClusterNode } from '../../embedded/nodes/node.ts'
-import type { ClusterOptions } from '../../embedded/options/cluster-options.ts'
 import { startCluster } from '../../embedded/start-cluster.ts'
 import { PROTOCOL_VERSION, type Request, type StartRequest } from './requests.ts'
 
@@ -13,8 +12,6 @@ export interface ResponseLimits {
 }
 
 const LIMITS: ResponseLimits = { messagesMax: 100_000, bodyBytesMax: 128 * 1024 * 1024 }
-/** The ports of a Raft group are chosen before its members listen, so a parallel test can take one in between. */
-const START_ATTEMPTS = 3
 const LOG_OFFSET_DIGITS = 16
 
 /** The cluster of one `apogee embed` process. */
@@ -68,7 +65,7 @@ export class ControlledCluster {
     if (this.cluster !== null)
       throw new ApogeeError('EMBED_ALREADY_STARTED', 'start: this process already runs a cluster')
     const { op: _op, version: _version, topics = [], ...options } = request
-    this.starting = startOnFreePorts({
+    this.starting = startCluster({
       ...options,
       topics: Object.fromEntries(topics.map((name) => [name, { type: 'mixed' } as const])),
       stableAddress: options.mode === 'raft' || options.mode === 'dledger',
@@ -95,17 +92,6 @@ export class ControlledCluster {
       throw new ApogeeError('EMBED_RESPONSE_TOO_LARGE', text)
     }
     return stored.sort(inStoreOrder).map(messageOf)
-  }
-}
-
-async function startOnFreePorts(options: ClusterOptions): Promise<Cluster> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await startCluster(options)
-    } catch (error) {
-      const isPortTaken = /BIND_FAILED|EADDRINUSE/.test(String((error as ApogeeError).code))
-      if (!isPortTaken || attempt === START_ATTEMPTS) throw error
-    }
   }
 }
 
