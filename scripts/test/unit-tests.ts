@@ -20,7 +20,7 @@ const SLOW = [
   'packages/store/src/{testing,recovery,replication,convert,check}/*.test.ts',
   // Real processes, sockets and timers.
   'packages/apogee/src/{commands,console,http,process,tls}/**/*.test.ts',
-  'packages/apogee/src/embedded/{faults,nodes,raft-group,replication,standby,standby-advice,time,users}.test.ts',
+  'packages/apogee/src/embedded/{faults,nodes,ports,raft-group,replication,standby,standby-advice,time,users}.test.ts',
   'packages/env/src/node/*.test.ts',
   // Several simulated servers for minutes or hours.
   'packages/broker/src/persist/restored-tables.test.ts',

@@ -3,6 +3,11 @@ import { ApogeeError } from '@apogee/base'
 /** Stands for everything outside of the cluster: the clients of the test and of other processes. */
 export const CLIENTS = 'clients'
 
+/** Identifies a connection by both ports, because the system reuses a source port for different destinations. */
+export function connectionKey(sourcePort: number, destinationPort: number): string {
+  return `${sourcePort}>${destinationPort}`
+}
+
 /** An injected network partition or replication delay. */
 export interface LinkFault {
   /** Removes the fault and delivers the data that was held back. */
@@ -32,8 +37,8 @@ export class Cables {
   private readonly listeners = new Set<() => void>()
   /** Node by the port that it listens on. A killed node keeps its ports. */
   private readonly listening = new Map<number, string>()
-  /** Node by the local port of a connection that it has made. */
-  private readonly dialled = new Map<number, string>()
+  /** The connections that nodes have made: see `connectionKey`. */
+  private readonly dialled = new Set<string>()
   private readonly replicationPorts = new Set<number>()
 
   /** `nodes` returns the names of all nodes. */
@@ -70,12 +75,12 @@ export class Cables {
     return this.replicationPorts.has(port)
   }
 
-  connected(node: string, localPort: number): void {
-    this.dialled.set(localPort, node)
+  connected(connection: string): void {
+    this.dialled.add(connection)
   }
 
-  closed(localPort: number): void {
-    this.dialled.delete(localPort)
+  closed(connection: string): void {
+    this.dialled.delete(connection)
   }
 
   /** Name of the node that listens on a port; CLIENTS when no node does. */
@@ -83,9 +88,9 @@ export class Cables {
     return this.listening.get(port) ?? CLIENTS
   }
 
-  /** Whether a node has made a connection from this port. Tells if the other end of an accepted connection is a node. */
-  isNodePort(port: number): boolean {
-    return this.dialled.has(port)
+  /** Whether a node has made this connection, rather than a client. */
+  isFromNode(connection: string): boolean {
+    return this.dialled.has(connection)
   }
 
   /** Whether bytes sent by `from` do not arrive at `to`. */

@@ -8,7 +8,7 @@ import type {
   Socket,
 } from '@apogee/env'
 import { type Cable, CableSocket } from './cable-socket.ts'
-import { type Cables, CLIENTS } from './cables.ts'
+import { type Cables, CLIENTS, connectionKey } from './cables.ts'
 import type { FaultRules } from './fault-rules.ts'
 import { FaultSocket } from './fault-socket.ts'
 
@@ -30,7 +30,7 @@ export class FaultNet implements Net {
   private readonly clock: Clock
   private readonly sockets = new Set<CableSocket>()
   /** Local ports of connections that this node has made. */
-  private readonly dialled = new Set<number>()
+  private readonly dialled = new Map<Socket, string>()
   private readonly forgetCables: () => void
 
   constructor(net: Net, node: string, plan: FaultPlan, clock: Clock) {
@@ -73,8 +73,9 @@ export class FaultNet implements Net {
     inner.events = {
       ...events,
       connected: () => {
-        this.dialled.add(inner.localPort)
-        cables.connected(this.node, inner.localPort)
+        const connection = connectionKey(inner.localPort, options.port)
+        this.dialled.set(inner, connection)
+        cables.connected(connection)
         events.connected?.()
       },
     }
@@ -86,14 +87,16 @@ export class FaultNet implements Net {
     this.forgetCables()
     for (const socket of this.sockets) socket.forget()
     this.sockets.clear()
-    for (const port of this.dialled) this.plan.cables.closed(port)
+    for (const connection of this.dialled.values()) this.plan.cables.closed(connection)
     this.dialled.clear()
   }
 
   private cabled(inner: Socket, cable: Cable): CableSocket {
     const socket = new CableSocket(inner, cable, this.clock, () => {
       this.sockets.delete(socket)
-      if (this.dialled.delete(inner.localPort)) this.plan.cables.closed(inner.localPort)
+      const connection = this.dialled.get(inner)
+      if (connection !== undefined) this.plan.cables.closed(connection)
+      this.dialled.delete(inner)
     })
     this.sockets.add(socket)
     return socket
@@ -119,7 +122,8 @@ export class FaultNet implements Net {
     const { node } = this
     const { cables } = this.plan
     // A connection between two nodes is cut at the end that connects.
-    const isClient = (): boolean => !cables.isNodePort(socket.remotePort)
+    const connection = connectionKey(socket.remotePort, socket.localPort)
+    const isClient = (): boolean => !cables.isFromNode(connection)
     return {
       get isOutCut() {
         return !cables.isWhole && isClient() && cables.isCut(node, CLIENTS)
