@@ -29,7 +29,7 @@ export class FaultNet implements Net {
   private readonly plan: FaultPlan
   private readonly clock: Clock
   private readonly sockets = new Set<CableSocket>()
-  /** Local ports of connections that this node has made. */
+  /** The keys of the connections that this node has made. */
   private readonly dialled = new Map<Socket, string>()
   private readonly forgetCables: () => void
 
@@ -121,8 +121,8 @@ export class FaultNet implements Net {
   private toClients(socket: Socket): Cable {
     const { node } = this
     const { cables } = this.plan
-    // A connection between two nodes is cut at the end that connects.
     const connection = connectionKey(socket.remotePort, socket.localPort)
+    // A connection between two nodes is cut at the end that connects.
     const isClient = (): boolean => !cables.isFromNode(connection)
     return {
       get isOutCut() {
