@@ -66,6 +66,26 @@ for (const [what, holeOf] of Object.entries(HOLES)) {
   })
 }
 
+test('a hole that grows at its end does not stop the seeding of another slave', async () => {
+  const pair = new ReplicaPair(SEED, FILES, FILES)
+  const { cluster, master, slave } = pair
+  await pair.startMaster()
+  const places = await fill(cluster, master)
+  await master.stop()
+  overwrite(master, places[3]!, Buffer.alloc(places[5]! - places[3]!))
+  await master.start()
+  await slave.start()
+  await pair.untilSame()
+  await pair.stop()
+  overwrite(master, places[5]!, Buffer.alloc(places[7]! - places[5]!))
+  slave.simHost.replaceDisk()
+  await master.start()
+  await slave.start()
+  await pair.untilSame()
+  hasAllBut(slave, places, places[3]!, places[7]!)
+  await pair.stop()
+})
+
 test('a master with an unreadable part of its log seeds a slave, which repairs the hole when the disk recovers', async () => {
   const pair = new ReplicaPair(SEED + 1, FILES, FILES)
   const { cluster, master, slave } = pair

@@ -130,6 +130,14 @@ export class LogHoles {
     return range === undefined ? null : { ...hole, from: Math.max(hole.from, range[0]) }
   }
 
+  /** Returns the part of a hole that follows its published part. That part must stay as it is, because replicas have it. */
+  private unpublished(hole: FoundHole): FoundHole[] {
+    let { from } = hole
+    for (let known = this.next(from); known !== null && known.from <= from; known = this.next(from))
+      from = known.to
+    return from < hole.to ? [{ ...hole, from }] : []
+  }
+
   private async isSuspect(offset: number, hasFailed: boolean): Promise<boolean> {
     const { checked, probe, reader } = this.deps
     if (hasFailed) return await probe.isReadable()
@@ -154,7 +162,7 @@ export class LogHoles {
     this.searches.delete(start)
     insertBounded(this.searches, start, state, RESUMES_MAX)
     const all = await findHoles({ ...this.deps, isStopped: () => this.isStopped }, start, end)
-    const found = all.filter(({ from, to }) => (this.next(from)?.from ?? to) > from)
+    const found = all.flatMap((hole) => this.unpublished(hole))
     if (found.length === 0 || this.isStopped) return
     for (const { from, to } of found) repairs.report(from, to)
     const nowMs = clock.monotonicMs()
