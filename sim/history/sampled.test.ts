@@ -444,3 +444,12 @@ describe('a replica serves a recreated topic whose first messages expired before
     keepsMaster: false,
   })
 })
+
+describe('a group that starts while the log is missing receives the messages that return', () => {
+  history(
+    'single',
+    'filled',
+    ['give a0 an empty volume', 'send', 'unmount the log of a0', 'consume', 'kill a0'],
+    { seed: 80916 },
+  )
+})

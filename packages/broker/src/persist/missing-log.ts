@@ -6,7 +6,9 @@
 
 import type { Logger } from '@apogee/base'
 import { applyNow, type Disk } from '@apogee/env'
+import { ConsumerOffsetSerializeWrapper } from '@apogee/protocol'
 import { type MessageStore, readWhole, type StoreDeps } from '@apogee/store'
+import { decodeTable } from './tables.ts'
 
 const TABLES = ['consumerOffset', 'delayOffset', 'timerProgress'] as const
 /** The newest ranges are kept. */
@@ -45,6 +47,8 @@ export class MissingLog {
   /** See LossDeps.absence. */
   private absentBelow: number | undefined
   private readonly broadcasts = new Map<string, QueuePosition>()
+  /** The saved consumer offsets; null until `hadOffset` needs them. */
+  private savedOffsets: ConsumerOffsetSerializeWrapper['offsetTable'] | null = null
   /** The arguments of `rewoundTo` for the parts that this member has not repaired yet. */
   private readonly rewound = new Map<number, LogExtent>()
 
@@ -96,7 +100,20 @@ export class MissingLog {
     if (this.hasReturned && !this.isEmpty) restart()
   }
 
-  /** Records that a broadcast consumer, or a group without an offset, is moved on from `offset`. */
+  /** Whether the group had committed an offset in the queue before the loss. */
+  hadOffset(group: string, topic: string, queueId: number): boolean {
+    if (this.savedOffsets === null) {
+      this.savedOffsets = new Map()
+      this.attempt(() => {
+        const text = this.read().tables.consumerOffset
+        if (text !== undefined)
+          this.savedOffsets = decodeTable(ConsumerOffsetSerializeWrapper, text).offsetTable
+      })
+    }
+    return this.savedOffsets.get(`${topic}@${group}`)?.has(queueId) === true
+  }
+
+  /** Records that a broadcast consumer, or a group without a saved offset, is moved on from `offset`. */
   broadcastSkips(topic: string, queueId: number, offset: number): void {
     const key = `${queueId} ${topic}`
     if (this.isEmpty || offset >= (this.broadcasts.get(key)?.[2] ?? Infinity)) return
@@ -203,6 +220,7 @@ export class MissingLog {
     this.attempt(() => {
       const tables = given ?? (this.ranges.length > 0 ? this.read().tables : this.currentTables())
       if (ranges.length === 0) this.broadcasts.clear()
+      if (ranges.length === 0 || given !== undefined) this.savedOffsets = null
       const broadcasts = [...this.broadcasts.values()]
       const { absentBelow } = this
       const chunks = [Buffer.from(JSON.stringify({ ranges, tables, broadcasts, absentBelow }))]

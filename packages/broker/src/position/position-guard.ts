@@ -45,7 +45,7 @@ export interface PositionGuardDeps {
   deleted: DeletedTopics
   logBreaks: LogBreaks
   lookups: OffsetLookups
-  missingLog: Pick<MissingLog, 'broadcastSkips' | 'isEmpty'>
+  missingLog: Pick<MissingLog, 'broadcastSkips' | 'hadOffset' | 'isEmpty'>
   firstPulls: FirstPulls
   replicas: Pick<RemotingClient, 'invoke'>
   role: Role
@@ -312,7 +312,9 @@ export class PositionGuard {
         consumers.get(group)?.isBroadcasting === true ||
         offsets.queryOffset(group, topic, queueId) < 0
       const maySkip = store.lacksRecords || offset < store.minOffset(topic, queueId)
-      if (hasNoOffset && maySkip) missingLog.broadcastSkips(topic, queueId, offset)
+      // The broker stores a new group's start as its offset, which the table from before the loss lacks.
+      if (maySkip && (hasNoOffset || !missingLog.hadOffset(group, topic, queueId)))
+        missingLog.broadcastSkips(topic, queueId, offset)
     }
     if (offset > reader.to) {
       // A replica that is behind lets the consumer wait beyond its end, which says nothing about the position.
