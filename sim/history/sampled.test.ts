@@ -453,3 +453,12 @@ describe('a group that starts while the log is missing receives the messages tha
     { seed: 80916 },
   )
 })
+
+describe('a kill during the first save after Apache has run leaves no checksum mismatch', () => {
+  history(
+    'sync',
+    'aged',
+    ['delete the topic on Apache', 'stop a0', 'kill the next start of a0 after save 1'],
+    { seed: 77994 },
+  )
+})

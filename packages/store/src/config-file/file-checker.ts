@@ -158,7 +158,7 @@ export class FileChecker {
   }
 
   private adopt(file: FileOnDisk, state: FileState, content: Buffer): void {
-    const { backupBytes, bytes: _bytes, ...stamp } = file
+    const { backupBytes, backupId: _backupId, bytes: _bytes, ...stamp } = file
     const backup = backupBytes && versionOf([backupBytes])
     // The backup that another broker has written is as trustworthy as its file.
     const isForeign = backup !== null && (state === 'unrecorded' || state === 'rewritten')

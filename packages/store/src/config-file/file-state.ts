@@ -34,6 +34,8 @@ export type FileStamp = Pick<FileRecord, 'modifiedMs' | 'backupModifiedMs' | 'id
 export interface FileOnDisk extends FileStamp {
   readonly bytes: Buffer | null
   readonly backupBytes: Buffer | null
+  /** See Disk.fileId. */
+  readonly backupId: string | null
 }
 
 /**
@@ -123,8 +125,13 @@ export function stateOf(
     return 'corrupt'
   if (isRotated) return 'rewritten'
   // A backup that was equal to its file has the same content after one more save.
-  const isSaved = backup === current && file.backupModifiedMs !== record.backupModifiedMs
-  return isSaved ? 'advanced' : 'changed'
+  return backup === current && isBackupReplaced(file, record) ? 'advanced' : 'changed'
+}
+
+/** Apache's broker can give a file and its backup the same modification time. A save renames the file to the backup. */
+function isBackupReplaced(file: FileOnDisk, record: FileRecord): boolean {
+  if (file.backupModifiedMs !== record.backupModifiedMs) return true
+  return file.backupId !== null && file.backupId === record.id
 }
 
 function isNewBackup(bytes: Buffer, { backup }: FileRecord): boolean {

@@ -46,7 +46,9 @@ export function readWithBackup(disk: Disk, path: string, options: OpenOptions): 
   const bytes = readWhole(disk, path, options)
   // An unreadable backup must not keep an intact file from loading. The scrub reports it.
   const read = bytes === null ? readWhole : readIfPossible
-  return { ...stampOf(disk, path), bytes, backupBytes: read(disk, `${path}.bak`, options) }
+  const backup = `${path}.bak`
+  const backupId = disk.fileId?.(backup) ?? null
+  return { ...stampOf(disk, path), bytes, backupBytes: read(disk, backup, options), backupId }
 }
 
 /** Throws a DiskError. */
