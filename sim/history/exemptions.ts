@@ -13,6 +13,8 @@ export interface Violation {
   readonly hasReadDestroyed?: boolean
   /** Whether retention has passed the deleted messages that are served. */
   readonly haveExpired?: boolean
+  /** Whether the messages that a replica lacks are consumed, and precede the start of its log. */
+  readonly lookExpired?: boolean
 }
 
 interface Exemption {
@@ -77,7 +79,9 @@ const EXEMPTIONS: readonly Exemption[] = [
       ((consumer === 'prompt' &&
         brokers.every(({ services }) => services?.siteFile.state.epoch === 0)) ||
         // The old site has lost its last messages as well, so the logs do not differ.
-        (hasReadDestroyed === true && ledger.has('older log') && ledger.has('older offsets'))),
+        (hasReadDestroyed === true &&
+          ledger.has('older log') &&
+          ledger.has('older offsets', 'no config'))),
   },
   {
     allows: 'a consumer has skipped messages',
@@ -107,6 +111,12 @@ const EXEMPTIONS: readonly Exemption[] = [
         ({ deletion, isExpired }) => deletion !== 'none' && isExpired,
       ) &&
       brokers.some(({ isMaster, services }) => isMaster && services?.deleted.size === 0),
+  },
+  {
+    allows: 'a replica without findings lacks messages',
+    reason:
+      'Without its checkpoint, a replica cannot tell deleted first files from expired ones, and no group needs their messages.',
+    applies: ({ ledger }, { lookExpired }) => lookExpired === true && ledger.has('no checkpoint'),
   },
   {
     allows: 'a pending repair is reported',

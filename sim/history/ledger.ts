@@ -22,6 +22,7 @@ export interface Sent {
  * - `older log`: an older copy of the commit log has replaced the current one.
  * - `older offsets`: the offset table was replaced by an older one.
  * - `no config`: the config folder was deleted.
+ * - `no checkpoint`: a checkpoint was deleted.
  * - `forgotten`: a `fault` affected a file outside the commit log that had no identical .bak file.
  * - `rollback`: a whole store was replaced by an empty or older one.
  * - `failover`: a replica or site that may have lagged took over.
@@ -39,6 +40,7 @@ export type Circumstance =
   | 'gap'
   | 'older offsets'
   | 'no config'
+  | 'no checkpoint'
   | 'older log'
   | 'unmounted'
   | 'forgotten'

@@ -116,8 +116,15 @@ export class Oracle {
       const lacking = protectedMessages.filter(
         ({ name }) => masters!.has(name) && !own!.has(name) && isNeeded(name),
       )
+      const logStart = replica.services?.store.minPhysicalOffset ?? 0
+      const older = new Set(
+        master.volume
+          .messagesIn(master.volume.logFiles.filter((path) => Number(path.slice(-20)) < logStart))
+          .map(({ name }) => name),
+      )
+      const lookExpired = lacking.every(({ name }) => older.has(name) && consumed.has(name))
       this.demandNone(
-        { rule: 'truth', text: 'a replica without findings lacks messages' },
+        { rule: 'truth', text: 'a replica without findings lacks messages', lookExpired },
         lacking,
         replica.name,
       )

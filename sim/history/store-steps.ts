@@ -40,6 +40,12 @@ const TABLES = [
   'site',
 ]
 
+const DELETED: Readonly<Record<string, Circumstance>> = {
+  config: 'no config',
+  checkpoint: 'no checkpoint',
+  'apogee.checkpoint': 'no checkpoint',
+}
+
 const REVERTED: Readonly<Record<string, readonly Circumstance[]>> = {
   commitlog: ['gap', 'older log'],
   consumequeue: ['forgotten'],
@@ -192,7 +198,7 @@ function deletion(what: string, entries: readonly string[], kind = 'delete'): Ch
   return {
     text: `delete ${what} of %`,
     kind,
-    circumstances: ['fault', 'forgotten', ...(what === 'config' ? ['no config' as const] : [])],
+    circumstances: ['fault', 'forgotten', ...entries.flatMap((entry) => DELETED[entry] ?? [])],
     isPossible: (server) => entries.some((entry) => has(`${ROOT}/${entry}`)(server)),
     apply({ volume }) {
       for (const entry of entries) volume.remove(`${ROOT}/${entry}`)
