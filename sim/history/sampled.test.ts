@@ -462,3 +462,12 @@ describe('a kill during the first save after Apache has run leaves no checksum m
     { seed: 77994 },
   )
 })
+
+describe('a restored master rewinds consumers over a loss in the log that it recovers from its slave', () => {
+  history(
+    'sync+standby',
+    'after a disaster',
+    ['start site a', 'switch to a', 'restore the backup on a0'],
+    { seed: 81547 },
+  )
+})

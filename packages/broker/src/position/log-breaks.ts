@@ -100,7 +100,7 @@ export class LogBreaks implements PersistedTable {
     return losses.map(({ atMs, isFork, position }) => [position, Math.round(atMs), isFork ? 1 : 0])
   }
 
-  /** Records the losses of a master from `from` on. A replica that takes over must rewind the same consumers. */
+  /** Records the losses of another copy of the log from `from` on. Whichever copy serves must rewind the same consumers. */
   adopt(losses: readonly HaLoss[], from: number): void {
     for (const [position, atMs, isFork] of losses) {
       if (position < from || this.all.some((one) => Math.round(one.atMs) === atMs)) continue

@@ -148,6 +148,7 @@ export class TailRecovery {
     const missing = plan === null ? [] : await this.copyLog(plan, survey)
     const source = this.tableSource(survey)
     if (source !== null) await this.copyTables(source)
+    if (this.hasCopied) this.copyLosses()
     const madeNoProgress = pending !== null && this.hasMetLonger && !this.hasCopied
     return await this.finish(missing, !madeNoProgress && config.values.haTakeBackTimeout > 0)
   }
@@ -217,6 +218,11 @@ export class TailRecovery {
       )
     }
     return missing
+  }
+
+  /** Consumers can still return with positions from before a loss that only the slaves remember. */
+  private copyLosses(): void {
+    for (const { store } of this.held) this.deps.logBreaks.adopt(store?.losses ?? [], this.startEnd)
   }
 
   private lostTail(plan: TailRecoveryPlan, damage: TailRepair): TailFetcher {
