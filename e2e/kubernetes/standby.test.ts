@@ -30,7 +30,7 @@ test('the stop check precedes the handover, within the grace period', async () =
     .template
   match(
     spec.containers[0]!.lifecycle.preStop.exec.command.at(-1)!,
-    /can-stop \S+ --wait 300; kill -USR2 1 && sleep 32$/,
+    /can-stop \S+ --wait 300 --allow last-master; kill -USR2 1 && sleep 32$/,
   )
   equal(spec['terminationGracePeriodSeconds'], 112 + 320)
   doesNotMatch(JSON.stringify(await render([])), /can-stop/)
