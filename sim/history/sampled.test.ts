@@ -471,3 +471,17 @@ describe('a restored master rewinds consumers over a loss in the log that it rec
     { seed: 81547 },
   )
 })
+
+describe('a rebuild keeps a queue whose recreation is in a lost part of the log', () => {
+  history(
+    'sync',
+    'aged',
+    [
+      'kill a1',
+      'put back the older config of a1',
+      'put back the older commitlog of a1',
+      'shorten the retention of the master',
+    ],
+    { seed: 81474 },
+  )
+})

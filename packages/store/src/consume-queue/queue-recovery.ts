@@ -121,6 +121,10 @@ function prepareInRecovery(
   if (first) context.putAgain.add(queue)
   // No checkpoint has covered this queue, so a killed process may have created its folders without syncing them.
   if (first && queue.sums === null) queue.namedThrough = -1
+  if (!first && wasRecreatedAt(queue, queueOffset)) {
+    startMidway(queue, queueOffset)
+    return true
+  }
   if (queueOffset <= queue.end) {
     if (queueOffset === queue.end && !first) return true
     if (isOffsetReused(queue, queueOffset, physicalOffset)) return false
@@ -151,6 +155,15 @@ function prepareInRecovery(
   } else if (hole < 0 || hole > holeUnitsMax) startMidway(queue, queueOffset)
   else bridge(queue, queueOffset, physicalOffset)
   return true
+}
+
+/**
+ * Whether the last run had begun the queue at `queueOffset`, although the log has records before and after that offset.
+ * These belong to a deleted topic of the same name, and the first records of the new queue are lost.
+ */
+function wasRecreatedAt(queue: ConsumeQueue, queueOffset: number): boolean {
+  if (queueOffset >= queue.end || queueOffset <= queue.lowest()) return false
+  return queue.context.savedStarts?.startedAt(queue, queueOffset) === true
 }
 
 /**

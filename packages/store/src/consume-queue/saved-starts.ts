@@ -32,9 +32,18 @@ export class SavedStarts {
   /** Returns the offset at which a queue starts that has no intact record below `offset`. */
   startOf(queue: QueueName, offset: number): number {
     if (this.skippedRecords === 0) return offset
-    this.byQueue ??= new Map(this.starts.map((one) => [keyOf(one), one.start]))
-    const saved = this.byQueue.get(keyOf(queue)) ?? offset
+    const saved = this.savedOf(queue) ?? offset
     return Math.min(offset, Math.max(saved, offset - this.skippedRecords))
+  }
+
+  /** Whether the queue started at `offset` in the last run, and the records before it can be in a skipped range. */
+  startedAt(queue: QueueName, offset: number): boolean {
+    return offset <= this.skippedRecords && this.savedOf(queue) === offset
+  }
+
+  private savedOf(queue: QueueName): number | undefined {
+    this.byQueue ??= new Map(this.starts.map((one) => [keyOf(one), one.start]))
+    return this.byQueue.get(keyOf(queue))
   }
 }
 
