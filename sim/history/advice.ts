@@ -293,6 +293,17 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     },
   ],
   [
+    /copy the commit log files before offset (\d+) from the standby (\S+) into its store/,
+    (history, finding, [, end, address]) => {
+      const server = serverOf(history, finding)
+      const { volume } = serverOf(history, { target: address! })
+      const paths = volume.logFiles.filter((path) => Number(path.slice(-20)) < Number(end))
+      return history.scene.whileStopped(server, () => {
+        for (const path of paths) server.volume.copyFrom(volume, path)
+      })
+    },
+  ],
+  [
     /kept them as (.*): repeat any missing changes with the admin commands, and delete these files/,
     (history, finding) => {
       const { volume } = serverOf(history, finding)

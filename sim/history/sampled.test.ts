@@ -485,3 +485,12 @@ describe('a rebuild keeps a queue whose recreation is in a lost part of the log'
     { seed: 81474 },
   )
 })
+
+describe('doctor reports first files that a master without a checkpoint has lost, and its standby has', () => {
+  history(
+    'single+standby',
+    'filled',
+    ['stop a0', 'delete the first log file of a0', 'delete apogee.checkpoint of a0'],
+    { seed: 82885 },
+  )
+})

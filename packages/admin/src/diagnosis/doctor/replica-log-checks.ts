@@ -1,11 +1,12 @@
 // Finds replicas whose log starts after messages that are still needed. Such a replica has no replication lag.
-import { RequestCode, SystemTopic } from '@apogee/protocol'
+import { KVTable, RequestCode, SystemTopic } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
 import { problemOf } from '../../admin-error.ts'
-import { inParallel } from '../../operations/answers.ts'
+import { inParallel, tryEach } from '../../operations/answers.ts'
 import { isApogee } from '../../operations/broker-identity.ts'
 import { firstNames } from '../../operations/first-names.ts'
 import { runtimeNumber } from '../../operations/runtime-values.ts'
+import { siteOf } from '../../operations/standby/site-status.ts'
 import {
   isInternal,
   type QueueRange,
@@ -41,36 +42,65 @@ interface Gap {
   /** The member whose log starts first. */
   readonly longest: Member
   readonly short: Member
+  /** Whether `longest` is a standby at another site. */
+  readonly isRemote: boolean
 }
 
 const ID = 'replica-log'
 const HOUR_MS = 3_600_000
+const STANDBY_TIMEOUT_MS = 2000
 const WAITING: Partial<Record<Need['kind'], string>> = {
   delayed: 'delayed messages or retries',
   transactions: 'open transactions',
   pop: 'POP checkpoints',
 }
 
-/** Sends no request for a replica set whose logs all start at the same offset. */
+/** Sends no request for a replica set whose logs all start where its master's retention has left them. */
 export async function examineReplicaLogs(
   admin: Admin,
   brokers: readonly Member[],
   nowMs: number,
 ): Promise<Check[]> {
   const withLog = brokers.filter((one) => startOf(one) >= 0)
-  const gaps = [...Map.groupBy(withLog, (one) => one.brokerName).values()].flatMap((set) => {
+  const sets = [...Map.groupBy(withLog, (one) => one.brokerName).values()]
+  const gaps = await inParallel(sets, async (set): Promise<Gap[]> => {
     const master = set.find(({ brokerId }) => brokerId === 0)
     if (master === undefined) return []
-    const longest = set.reduce((a, b) => (startOf(b) < startOf(a) ? b : a), master)
+    const standbys = mayLackFirstFiles(master, nowMs) ? await standbysOf(admin, master) : []
+    const longest = [...set, ...standbys].reduce(
+      (a, b) => (startOf(b) < startOf(a) ? b : a),
+      master,
+    )
     const shorter = set.filter((one) => startOf(one) > startOf(longest))
-    return shorter.map((short) => ({ admin, nowMs, master, longest, short }))
+    const isRemote = standbys.includes(longest)
+    return shorter.map((short) => ({ admin, nowMs, master, longest, short, isRemote }))
   })
-  return await inParallel(gaps, (gap) =>
+  return await inParallel(gaps.flat(), (gap) =>
     examineGap(gap).catch((error: unknown) => {
       const text = `${gapText(gap)}, and the older messages could not be checked`
       return skipped(ID, brokerTarget(gap.short), `${text}: ${problemOf('', error).message}`)
     }),
   )
+}
+
+/** Whether retention does not explain the start of the log. A standby that only keeps messages for longer is no finding. */
+function mayLackFirstFiles(master: Member, nowMs: number): boolean {
+  const expiredBelow = runtimeNumber(master.runtime, 'commitLogExpiredBelow') ?? Infinity
+  return expiredBelow < startOf(master) && !startsAtRetention(master, master.config, nowMs)
+}
+
+/** Omits a standby that does not respond, because the other site may be unreachable from where `doctor` runs. */
+async function standbysOf({ transport }: Admin, master: Member): Promise<Member[]> {
+  const connected = siteOf(master.runtime)?.standbys.filter((one) => one.isConnected) ?? []
+  const brief = transport.sparing(STANDBY_TIMEOUT_MS)
+  brief.scope = null
+  const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO, header: {}, values: {} }
+  const addresses = connected.map(({ address }) => address)
+  const { results } = await tryEach(addresses, String, async (address) => {
+    const { table } = await brief.callBody(address, request, KVTable)
+    return { ...master, address, runtime: table }
+  })
+  return results.filter((one) => startOf(one) >= 0)
 }
 
 function startOf({ runtime }: Member): number {
@@ -93,10 +123,10 @@ export function startsAtRetention(
 }
 
 async function examineGap(gap: Gap): Promise<Check> {
-  const { longest, nowMs, short } = gap
+  const { nowMs, short } = gap
   const { needed, unclaimed, timers } = await readGap(gap)
   const target = brokerTarget(short)
-  const hint = `keep the store of ${longest.address}; give this broker a copy of it, or restart it as an Apogee replica with an empty store and the same fileReservedTime`
+  const hint = hintOf(gap)
   if (timers === 'missing') needed.unshift('timer messages')
   if (needed.length > 0)
     return problem(ID, target, `${gapText(gap)}, so it lacks ${firstNames(needed, ', ')}`, hint)
@@ -109,6 +139,12 @@ async function examineGap(gap: Gap): Promise<Check> {
     return warning(ID, target, `${text}: ${firstNames(unclaimed, ', ')}`, hint)
   }
   return ok(ID, target, `${gapText(gap)}; the older messages are consumed or expired`)
+}
+
+function hintOf({ isRemote, longest, short }: Gap): string {
+  if (isRemote)
+    return `stop this broker, copy the commit log files before offset ${startOf(short)} from the standby ${longest.address} into its store, and start it`
+  return `keep the store of ${longest.address}; give this broker a copy of it, or restart it as an Apogee replica with an empty store and the same fileReservedTime`
 }
 
 type Timers = 'present' | 'missing' | 'unknown'
