@@ -73,6 +73,7 @@ export async function followAdvice(
   const findings = await doctor(history)
   history.oracle.checkFindings(findings)
   if (findings.some(({ text }) => text.includes('swap the roles'))) await swapRoles(history)
+  if (isLastResort && (await followLogs(history, findings))) return findings
   const stuck = findings.find((one) => isLastResort && isStuckInLoss(history, one))
   const lastResorts =
     stuck === undefined ? LAST_RESORTS : [[STUCK, () => startEmpty(history, stuck)] as const]
@@ -87,6 +88,25 @@ export async function followAdvice(
     break
   }
   return findings
+}
+
+/** Remembers advice that a server has logged. */
+export function readLog(history: History, fields: object): void {
+  const { reason } = fields as { reason?: unknown }
+  const [, id] = /if they do, start n(\d) with an empty store/.exec(String(reason)) ?? []
+  if (id !== undefined) history.memberToEmpty = `a${id}`
+}
+
+/** `doctor` cannot reach unregistered members, and refers to their logs. Resolves to whether these had advice. */
+async function followLogs(history: History, findings: readonly Finding[]): Promise<boolean> {
+  const { memberToEmpty, scene } = history
+  history.memberToEmpty = null
+  if (memberToEmpty === null || !findings.some(({ text }) => text.includes('check their logs')))
+    return false
+  if (scene.server(memberToEmpty).services?.outer.registeredCount !== 0) return false
+  scene.trace.add('operator', `follows the log of ${memberToEmpty}`)
+  await startEmpty(history, { target: scene.server(memberToEmpty).node.address })
+  return true
 }
 
 const STUCK = /if it keeps logging replica_stuck/

@@ -21,6 +21,8 @@ export class History {
   /** The broker names whose standby the operator has promoted in order to keep the standby's log. */
   readonly switchedNames: Set<string> = new Set()
   advisedSwitches = 0
+  /** The Raft member that a server's log has last advised to start with an empty store. */
+  memberToEmpty: string | null = null
 
   constructor(scene: Scene, keepsMaster: boolean) {
     this.scene = scene

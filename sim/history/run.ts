@@ -1,5 +1,6 @@
 import { AssertionError } from '@apogee/base'
 import { breachOf, countKinds, type Outcome } from '../outcome.ts'
+import { readLog } from './advice.ts'
 import { History } from './history.ts'
 import { preparedStates } from './layouts.ts'
 import type { Plan } from './plan.ts'
@@ -38,6 +39,7 @@ export async function runPlan(
   let loggedBug: string | null = null
   scene.trace.onLog = (fields) => {
     loggedBug ??= bugIn(fields)
+    readLog(history, fields)
   }
   const breach = (await breachOf(scene, play())) ?? loggedBug
   return { breach, hash: scene.trace.digest(), counts: countKinds(kinds), ...reached }

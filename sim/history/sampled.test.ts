@@ -494,3 +494,12 @@ describe('doctor reports first files that a master without a checkpoint has lost
     { seed: 82885 },
   )
 })
+
+describe('the logged advice restores a Raft group whose members cannot register', () => {
+  history(
+    'raft',
+    'aged',
+    ['kill a0', 'restore the backup on a2', 'restore the backup on a0', 'delete config of a1'],
+    { seed: 80036, keepsMaster: false },
+  )
+})
