@@ -243,12 +243,13 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
     this.base.timers.addApacheProgress()
   }
 
+  recordReturned(): void {
+    const { returned } = this.deps
+    if (returned !== undefined) this.base.missingLog.addReturned(returned, this.base.store)
+  }
+
   async rewindReturned(): Promise<void> {
     const { base } = this
-    const { facts, returned } = this.deps
-    if (returned !== undefined) base.missingLog.addReturned(returned, base.store)
-    // A replica rewinds when it is promoted.
-    if (facts.isSlave) return
     await base.missingLog.takeReturned(base.store, (range, saved) =>
       rewindProgress(base, range, saved, this.deps.log),
     )

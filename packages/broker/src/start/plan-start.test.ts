@@ -32,13 +32,13 @@ const ALWAYS: readonly StartStep[] = [
   'recoverTopics',
   'recordStart',
   'importTimers',
+  'recordReturned',
   'saveTimers',
   'saveState',
 ]
 const ofMaster = (before = '', after = ''): string =>
   `forgetConversion giveUpRaftTables ${before} recoverTail giveUpRepairs ${after} advanceQueues boundOffsets rewindReturned recordRole foundReplicaSet`
-const ofSlave = (steps = ''): string =>
-  `forgetConversion giveUpRaftTables ${steps} rewindReturned recordRole`
+const ofSlave = (steps = ''): string => `forgetConversion giveUpRaftTables ${steps} recordRole`
 const LOSS = 'markLoss saveLoss'
 
 /** The steps other than ALWAYS. */
@@ -157,6 +157,7 @@ const BEFORE: [StartStep, ...StartStep[]][] = [
   ['recordStart', 'saveState'],
   ['recoverTopics', 'recordRole'],
   ['importTimers', 'rewindReturned'],
+  ['recordReturned', 'rewindReturned'],
   ['rewindReturned', 'saveTimers'],
   ['recordRole', 'foundReplicaSet', 'saveState'],
   ['foundReplicaSet', 'saveState'],

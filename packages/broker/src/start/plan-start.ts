@@ -49,6 +49,7 @@ export type StartStep =
   | 'markLoss'
   | 'openIdentity'
   | 'recordLostBreaks'
+  | 'recordReturned'
   | 'recordRole'
   | 'recordStart'
   | 'recoverTail'
@@ -117,8 +118,9 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     recordStart: true,
     // Before rewindReturned, which lowers the timers' progress.
     importTimers: true,
-    // A Raft member does so when it leads.
-    rewindReturned: !isRaft,
+    recordReturned: true,
+    // A slave does so when it is promoted, and a Raft member when it leads.
+    rewindReturned: isMaster,
     saveTimers: true,
     joinGroupOffsets: isRaft,
     // This overwrites wasSlave. A Raft member does so later, once its Raft state records the previous role.
