@@ -313,7 +313,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     },
   ],
   [
-    /copy the commit log files before offset (\d+) from the standby (\S+) into its store/,
+    /copy the commit log files before offset (\d+) from (\S+) into its store/,
     (history, finding, [, end, address]) => {
       const server = serverOf(history, finding)
       const { volume } = serverOf(history, { target: address! })

@@ -486,13 +486,10 @@ describe('a rebuild keeps a queue whose recreation is in a lost part of the log'
   )
 })
 
-describe('doctor reports first files that a master without a checkpoint has lost, and its standby has', () => {
-  history(
-    'single+standby',
-    'filled',
-    ['stop a0', 'delete the first log file of a0', 'delete apogee.checkpoint of a0'],
-    { seed: 82885 },
-  )
+describe('consumers receive the first files that a master has lost with its checkpoint', () => {
+  const steps = ['stop a0', 'delete the first log file of a0', 'delete apogee.checkpoint of a0']
+  for (const layout of ['single+standby', 'sync', 'raft'] as const)
+    history(layout, 'filled', [...steps, 'start a0', 'consume'])
 })
 
 describe('the logged advice restores a Raft group whose members cannot register', () => {

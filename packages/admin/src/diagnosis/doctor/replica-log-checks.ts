@@ -42,8 +42,6 @@ interface Gap {
   /** The member whose log starts first. */
   readonly longest: Member
   readonly short: Member
-  /** Whether `longest` is a standby at another site. */
-  readonly isRemote: boolean
 }
 
 const ID = 'replica-log'
@@ -72,8 +70,7 @@ export async function examineReplicaLogs(
       master,
     )
     const shorter = set.filter((one) => startOf(one) > startOf(longest))
-    const isRemote = standbys.includes(longest)
-    return shorter.map((short) => ({ admin, nowMs, master, longest, short, isRemote }))
+    return shorter.map((short) => ({ admin, nowMs, master, longest, short }))
   })
   return await inParallel(gaps.flat(), (gap) =>
     examineGap(gap).catch((error: unknown) => {
@@ -124,9 +121,14 @@ export function startsAtRetention(
 
 async function examineGap(gap: Gap): Promise<Check> {
   const { nowMs, short } = gap
-  const { needed, unclaimed, timers } = await readGap(gap)
   const target = brokerTarget(short)
   const hint = hintOf(gap)
+  // The offsets prove nothing then, because the master moves them to the start of its log.
+  if (hasLostFirstFiles(gap)) {
+    const text = `${gapText(gap)}, so it lacks unexpired messages, which consumers, timers and transactions skip`
+    return problem(ID, target, text, hint)
+  }
+  const { needed, unclaimed, timers } = await readGap(gap)
   if (timers === 'missing') needed.unshift('timer messages')
   if (needed.length > 0)
     return problem(ID, target, `${gapText(gap)}, so it lacks ${firstNames(needed, ', ')}`, hint)
@@ -141,9 +143,16 @@ async function examineGap(gap: Gap): Promise<Check> {
   return ok(ID, target, `${gapText(gap)}; the older messages are consumed or expired`)
 }
 
-function hintOf({ isRemote, longest, short }: Gap): string {
-  if (isRemote)
-    return `stop this broker, copy the commit log files before offset ${startOf(short)} from the standby ${longest.address} into its store, and start it`
+function hasLostFirstFiles({ longest, master, nowMs, short }: Gap): boolean {
+  const hasMessages = (runtimeNumber(longest.runtime, 'earliestMessageTimeStamp') ?? 0) > 0
+  const isUnexpired = hasMessages && !startsAtRetention(longest, master.config, nowMs)
+  return short === master && isUnexpired && mayLackFirstFiles(master, nowMs)
+}
+
+/** A master rewinds its consumers over files that return, but not over a log that it copies anew. */
+function hintOf({ longest, master, nowMs, short }: Gap): string {
+  if (mayLackFirstFiles(master, nowMs) && startOf(short) === startOf(master))
+    return `before any failover or switch, stop this broker, copy the commit log files before offset ${startOf(short)} from ${longest.address} into its store, and start it`
   return `keep the store of ${longest.address}; give this broker a copy of it, or restart it as an Apogee replica with an empty store and the same fileReservedTime`
 }
 
