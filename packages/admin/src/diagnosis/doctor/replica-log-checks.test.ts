@@ -1,6 +1,7 @@
 import { equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import { MigrationWorld } from '../../testing/migration-world.ts'
+import { examineReplicaLogs, type Member } from './replica-log-checks.ts'
 
 /** Makes the slave report that its log starts at the current end. */
 async function shorten(world: MigrationWorld): Promise<void> {
@@ -56,4 +57,29 @@ test('more timer records than are read do not pass', async () => {
   await shorten(world)
   await world.pass(35_000)
   match(await world.replicaLog(), /^skipped: .*only 1000/)
+})
+
+test('a Raft leader that has lost its first files must lead again after they are copied back', async () => {
+  const world = await MigrationWorld.pair()
+  const nowMs = world.deps.now()
+  const member = (brokerId: number, start: number): Member => ({
+    clusterName: 'DefaultCluster',
+    brokerName: 'broker-a',
+    brokerId,
+    address: `10.0.0.${brokerId + 1}:10911`,
+    config: new Map([
+      ['dLegerSelfId', `n${brokerId}`],
+      ['fileReservedTime', '72'],
+    ]),
+    runtime: new Map([
+      ['raftRole', brokerId === 0 ? 'leader' : 'follower'],
+      ['commitLogMinOffset', String(start)],
+      ['commitLogExpiredBelow', '0'],
+      ['earliestMessageTimeStamp', String(nowMs)],
+    ]),
+  })
+  const members = [member(0, 65_536), member(1, 0)]
+  const [check] = await world.settle(examineReplicaLogs(world.admin, members, nowMs))
+  equal(check!.status, 'problem')
+  match(check!.hint!, /before offset 65536 from 10.0.0.2:10911 .*`apogee broker lead broker-a\/n0`/)
 })

@@ -152,8 +152,13 @@ function hasLostFirstFiles({ longest, master, nowMs, short }: Gap): boolean {
 /** A master rewinds its consumers over files that return, but not over a log that it copies anew. */
 function hintOf({ longest, master, nowMs, short }: Gap): string {
   if (mayLackFirstFiles(master, nowMs) && startOf(short) === startOf(master))
-    return `before any failover or switch, stop this broker, copy the commit log files before offset ${startOf(short)} from ${longest.address} into its store, and start it`
+    return `stop this broker, copy the commit log files before offset ${startOf(short)} from ${longest.address} into its store, and start it; ${rewindHint(short)}`
   return `keep the store of ${longest.address}; give this broker a copy of it, or restart it as an Apogee replica with an empty store and the same fileReservedTime`
+}
+
+function rewindHint({ brokerName, config, runtime }: Member): string {
+  if (runtime?.has('raftRole') !== true) return 'do so before any promotion or site switch'
+  return `then make it the leader with \`apogee broker lead ${brokerName}/${config.get('dLegerSelfId')}\`, which rewinds the consumers`
 }
 
 type Timers = 'present' | 'missing' | 'unknown'
