@@ -30,7 +30,8 @@ async function up(t: TestContext, file: string): Promise<string> {
     `${shellWord(await condaProgram('docker-compose'))} -f ${shellWord(file)}`,
   ].join(' ')
   const down = `${compose} down --volumes --timeout 0`
-  t.after(() => host.run(down))
+  // The folder is kept after a failure, but the containers and their logs are not.
+  t.after(() => host.run(`${compose} logs --timestamps >> containers.log 2>&1 || true; ${down}`))
   await host.run(`${down}; ${compose} up --detach --no-build`)
   return compose
 }
@@ -95,6 +96,11 @@ test('raft.yaml refuses strangers, and serves the host and other containers when
   const first = Number(await host.run(leader))
   await host.run(`docker stop --time 0 apogee-raft-broker-${first - 1}-1`)
   await host.until(`${leader} | grep -v ${first}`)
+  // When HAProxy drops the member, it closes the connections that it is still opening to it, and pull() does not retry.
+  for (const server of [`remoting/n${first - 1}`, `grpc/n${first - 1}`])
+    await host.until(
+      `docker logs apogee-raft-broker-a-1 2>&1 | grep -E '${server} is (UP|DOWN)' | tail -1 | grep DOWN`,
+    )
   const args = { namesrv, topic: 'orders', accessKey: 'admin', secretKey: PASSWORD }
   deepEqual(await sendAndRead(java, args, 2), ['inside', 'java-0'])
   await host.sendByGrpc({ ...args, endpoints: '127.0.0.1:8111' })
