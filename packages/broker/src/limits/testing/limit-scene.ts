@@ -43,6 +43,9 @@ export class LimitScene {
   master: BrokerNode
   private readonly raft: RaftBrokers | null
   private readonly positions = new Map<string, number>()
+  private isRecreated = false
+  /** A restarted master cannot verify uncommitted progress in a recreated topic, and rewinds to the committed offset. */
+  private mayBeRewound = false
 
   constructor(seed: number, queues: number) {
     const values = { slaveReadEnable: true }
@@ -128,8 +131,15 @@ export class LimitScene {
       pullRequest({ ...header, sysFlag: 7, suspendMs: waitMs }, code),
       node,
     )
+    const next = Number(response.fields.get('nextBeginOffset'))
+    if (response.code === ResponseCode.PULL_OFFSET_MOVED && this.mayBeRewound) {
+      equal(next, this.master.services.offsets.queryOffset(kind, 'orders', queueId))
+      ok(next < queueOffset, `${kind} is moved from ${queueOffset} to ${next}`)
+      this.positions.set(`${kind} ${queueId}`, next)
+      return await this.receive(kind, queueId, waitMs)
+    }
     ok(NO_ERRORS.includes(response.code), `${kind}: ${response.code} ${response.remark}`)
-    this.positions.set(`${kind} ${queueId}`, Number(response.fields.get('nextBeginOffset')))
+    this.positions.set(`${kind} ${queueId}`, next)
     return response.code === SUCCESS ? messagesOf(response) : []
   }
 
@@ -177,6 +187,7 @@ export class LimitScene {
     void Promise.allSettled(requests.map((request) => this.invoke(request)))
     await cluster.pass(fault === 'full disk' ? 1000 : 5)
     cluster.client.peek(master.address)?.abort('the replies are lost')
+    this.mayBeRewound = fault === 'restart' && this.isRecreated
     if (fault === 'restart') {
       master.kill()
       await master.start()
@@ -200,6 +211,7 @@ export class LimitScene {
     await this.cluster.deleteTopic(this.master, 'orders')
     await this.recover()
     this.positions.clear()
+    this.isRecreated = true
     this.setTopic(Object.fromEntries([...attributes].map(([name, value]) => [`+${name}`, value])))
   }
 
