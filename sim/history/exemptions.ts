@@ -115,8 +115,9 @@ const EXEMPTIONS: readonly Exemption[] = [
   {
     allows: 'a replica without findings lacks messages',
     reason:
-      'Without its checkpoint, a replica cannot tell deleted first files from expired ones, and no group needs their messages.',
-    applies: ({ ledger }, { lookExpired }) => lookExpired === true && ledger.has('no checkpoint'),
+      'Without its checkpoint and its file ages, a replica cannot tell deleted first files from expired ones, and no group needs their messages.',
+    applies: ({ ledger }, { lookExpired }) =>
+      lookExpired === true && ledger.has('no checkpoint') && ledger.has('no config', 'no lock'),
   },
   {
     allows: 'a pending repair is reported',

@@ -23,6 +23,7 @@ export interface Sent {
  * - `older offsets`: the offset table was replaced by an older one.
  * - `no config`: the config folder was deleted.
  * - `no checkpoint`: a checkpoint was deleted.
+ * - `no lock`: the file `lock` was deleted, so Apache's broker may have used the store.
  * - `forgotten`: a `fault` affected a file outside the commit log that had no identical .bak file.
  * - `rollback`: a whole store was replaced by an empty or older one.
  * - `failover`: a replica or site that may have lagged took over.
@@ -41,6 +42,7 @@ export type Circumstance =
   | 'older offsets'
   | 'no config'
   | 'no checkpoint'
+  | 'no lock'
   | 'older log'
   | 'unmounted'
   | 'forgotten'

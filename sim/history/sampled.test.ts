@@ -488,8 +488,15 @@ describe('a rebuild keeps a queue whose recreation is in a lost part of the log'
 
 describe('consumers receive the first files that a master has lost with its checkpoint', () => {
   const steps = ['stop a0', 'delete the first log file of a0', 'delete apogee.checkpoint of a0']
-  for (const layout of ['single+standby', 'sync', 'raft'] as const)
-    history(layout, 'filled', [...steps, 'start a0', 'consume'])
+  history('single+standby', 'filled', [...steps, 'start a0', 'consume', 'switch to b'])
+  history('sync', 'filled', [...steps, 'start a0', 'consume', 'promote a1'])
+  history('raft', 'filled', [...steps, 'start a0', 'consume', 'stop a0'])
+})
+
+describe("doctor's advice restores the first files that a master has lost with all evidence of them", () => {
+  const losses = ['the first log file', 'apogee.checkpoint', 'lock']
+  const steps = ['stop a0', ...losses.map((what) => `delete ${what} of a0`), 'start a0', 'consume']
+  for (const layout of ['single+standby', 'sync', 'raft'] as const) history(layout, 'filled', steps)
 })
 
 describe('the logged advice restores a Raft group whose members cannot register', () => {

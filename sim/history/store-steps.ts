@@ -42,6 +42,7 @@ const TABLES = [
 
 const DELETED: Readonly<Record<string, Circumstance>> = {
   config: 'no config',
+  lock: 'no lock',
   checkpoint: 'no checkpoint',
   'apogee.checkpoint': 'no checkpoint',
 }

@@ -12,9 +12,14 @@ export function hasApacheRun(disk: Disk, root: string): boolean {
   return contentOf(disk, root) === OVERWRITTEN
 }
 
+/** Whether it is certain that Apache's broker has not started since `markLock`. Throws a DiskError. */
+export function isLockMarked(disk: Disk, root: string): boolean {
+  return contentOf(disk, root) === MARK
+}
+
 /** Throws a DiskError. */
 export function markLock(disk: Disk, root: string): void {
-  if (contentOf(disk, root) !== MARK) writeAt(disk, `${root}/lock`, 0, Buffer.from(MARK))
+  if (!isLockMarked(disk, root)) writeAt(disk, `${root}/lock`, 0, Buffer.from(MARK))
 }
 
 function contentOf(disk: Disk, root: string): string {

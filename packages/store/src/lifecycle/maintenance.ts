@@ -8,7 +8,7 @@ import type { MessageStoreOptions } from '../options.ts'
 import type { LogReader } from '../read/log-reader.ts'
 import { Removals } from '../removals.ts'
 import { DiskRoom } from '../retention/disk-room.ts'
-import { FileAges } from '../retention/file-ages.ts'
+import { FileAges, oldestFileIn } from '../retention/file-ages.ts'
 import { LogReferences, type LogUser } from '../retention/log-references.ts'
 import { decideRetention, type RetentionDecision } from '../retention/retention.ts'
 import { RetentionWatch } from '../retention/retention-watch.ts'
@@ -90,6 +90,8 @@ export class Maintenance {
   private isPrefetching = false
   readonly removals: Removals
   private readonly ages: FileAges
+  /** The oldest file in the saved ages. A start without a checkpoint expects the log to begin there. */
+  private oldestSaved: number | null = null
 
   constructor(deps: MaintenanceDeps) {
     this.deps = deps
@@ -104,6 +106,7 @@ export class Maintenance {
   start(): void {
     const { options } = this.deps
     this.loadAges()
+    this.saveOldestFile()
     this.deps.commitLog.gate.onPending = this.watchLog
     this.watchLog()
     this.every(SAVE_AGES_MS, () => this.saveAges())
@@ -129,14 +132,18 @@ export class Maintenance {
     for (const timer of this.timers) timer.cancel()
     this.timers.clear()
     const { agesFile, files } = this.deps
-    if (files.fileStarts().length > 1) this.saveAges()
+    if (files.fileStarts().length > 1 || this.oldestSaved !== null) this.saveAges()
     await new Promise<void>((resolve) => agesFile.close(resolve))
     await new Promise<void>((resolve) => this.removals.run(resolve))
   }
 
   private loadAges(): void {
     try {
-      if (this.deps.agesFile.load((text) => this.ages.start(text)) === null) this.ages.start(null)
+      const loaded = this.deps.agesFile.load((text) => {
+        this.ages.start(text)
+        this.oldestSaved = oldestFileIn(text)
+      })
+      if (loaded === null) this.ages.start(null)
     } catch (error) {
       this.deps.log.warn(
         { event: 'file_ages_load_failed', err: error },
@@ -147,7 +154,18 @@ export class Maintenance {
   }
 
   private saveAges(): void {
-    this.withAges(() => this.deps.agesFile.save(this.ages.encode()))
+    this.withAges(() => {
+      const text = this.ages.encode()
+      this.oldestSaved = oldestFileIn(text)
+      this.deps.agesFile.save(text)
+    })
+  }
+
+  /** Saves the ages if the log has a different oldest file. The file that is being written has no age. */
+  private saveOldestFile(): void {
+    const { files } = this.deps
+    const oldest = files.fileStarts().length > 1 ? files.minOffset : null
+    if (oldest !== this.oldestSaved) this.saveAges()
   }
 
   /** See LogReplication.retainFrom. */
@@ -243,6 +261,7 @@ export class Maintenance {
     if (this.removals.pending.size > 0) return
     this.deps.files.isExpiring = false
     if (this.stopped) return
+    this.saveOldestFile()
     if (!this.isCounting) this.cleanDerived()
     this.room.check()
     this.deps.progress()
@@ -415,6 +434,7 @@ export class Maintenance {
   private runCheckpoint(): void {
     const { clock, options, queues } = this.deps
     const started = clock.monotonicMs()
+    this.saveOldestFile()
     const pauseMs = options.scalesCheckpointInterval
       ? Math.min(queues.dirtyQueues * CHECKPOINT_PAUSE_MS_PER_QUEUE, CHECKPOINT_PAUSE_MS_MAX)
       : 0

@@ -22,6 +22,7 @@ import { LogHoles } from '../repair/log-holes.ts'
 import type { RepairQueue } from '../repair/repair-queue.ts'
 import { ReplicaAppender } from '../replication/replica-appender.ts'
 import { ProgressListeners, StoreReplication } from '../replication/store-replication.ts'
+import { AGES_FILE } from '../retention/file-ages.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import { Checkpointing } from './checkpointing.ts'
 import { Maintenance } from './maintenance.ts'
@@ -225,7 +226,7 @@ function wireMaintenance(
     reader,
     reads,
     commitLog,
-    agesFile: new ConfigFile(`${options.root}/config/fileAges.json`, {
+    agesFile: new ConfigFile(`${options.root}/${AGES_FILE}`, {
       ...deps,
       onError: (error) =>
         deps.log.warn(

@@ -237,6 +237,27 @@ test('deleted oldest files are reported once, and the log then starts behind the
   deepEqual(next.store.damageReport.open, [])
 })
 
+for (const checkpoint of ['apogee.checkpoint', 'checkpoint']) {
+  test(`the oldest file is reported if it is deleted together with ${checkpoint}`, async () => {
+    const it = reopened(await filled(), (disk) => {
+      for (const path of [pathOf(0), `${ROOT}/${checkpoint}`]) disk.remove(path)
+    })
+    deepEqual(
+      it.store.damageReport.open.map(({ from, to }) => [from, to]),
+      [[0, SIZE]],
+    )
+  })
+}
+
+test('expired files are not reported if the checkpoint is lost after a crash', async () => {
+  const before = await filled()
+  before.store.options.retention = { ...before.store.options.retention, reservedMs: 100 }
+  equal(before.store.deleteExpiredNow(), 3)
+  await before.runFor(500)
+  const it = reopened(before, (disk) => disk.remove(`${ROOT}/apogee.checkpoint`))
+  deepEqual(it.store.damageReport.open, [])
+})
+
 test('the oldest files are kept as long as a replica has not answered', async () => {
   const it = reopened(await filled(), FAULTS['a deleted first file']!)
   it.store.repairFrom(() => Promise.reject(new Error('no answer')))
@@ -312,9 +333,13 @@ test('files that another broker has deleted raise no alarm', async () => {
   const lock = before.world.disk.open(`${ROOT}/lock`, { create: true })
   lock.writeNow(Buffer.from('lock'), 0)
   lock.close()
-  const it = reopened(before, FAULTS['a deleted first file']!)
-  deepEqual(it.store.damageReport.open, [])
-  equal(it.store.minPhysicalOffset, SIZE)
+  for (const lost of [[], [`${ROOT}/apogee.checkpoint`]]) {
+    const it = reopened(before, (disk) => {
+      for (const path of [pathOf(0), ...lost]) disk.remove(path)
+    })
+    deepEqual(it.store.damageReport.open, [])
+    equal(it.store.minPhysicalOffset, SIZE)
+  }
 })
 
 test('the last file is restored from its handle while messages are written to it', async () => {

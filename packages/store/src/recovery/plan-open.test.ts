@@ -34,6 +34,7 @@ const INTACT: StoreFacts = {
   fileSize: 100,
   files: full(0, 100, 200, 300),
   own: OWN,
+  formerStart: null,
   isRestoring: false,
   crashed: false,
   isCopy: false,
@@ -165,6 +166,12 @@ const CASES: [title: string, facts: Partial<StoreFacts>, ...plans: string[]][] =
     { files: full(200, 300) },
     'missing 0-100 missing 100-200, save 350, recreate 100, recreate 0',
   ],
+  [
+    'no first files and no checkpoint',
+    { files: full(200, 300), own: null, formerStart: 0 },
+    'missing 0-100 missing 100-200, recreate 100, recreate 0',
+  ],
+  ['no checkpoint after retention', { files: full(200, 300), own: null, formerStart: 200 }, ''],
   ['no first files after Apache has run', { files: full(200, 300), hasApacheRun: true }, ''],
   ['no first files of an earlier version', { files: full(200, 300), own: OLD }, ''],
   [

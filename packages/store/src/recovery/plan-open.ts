@@ -19,6 +19,8 @@ export interface StoreFacts {
   readonly files: readonly (ListedFile & { readonly lastRecord?: number })[]
   /** The values of apogee.checkpoint; null if there is none, or if it does not match Apache's checkpoint. */
   readonly own: ApogeeCheckpointValues | null
+  /** Without `own`: the oldest file that the log had in its last run, if the saved file ages tell. */
+  readonly formerStart: number | null
   /** A restore or a conversion has not finished. */
   readonly isRestoring: boolean
   /** See AbortFile. */
@@ -192,7 +194,7 @@ function recreateFiles(facts: StoreFacts, damaged: readonly LogFileDamage[]): Op
 
 /**
  * Returns the missing and truncated commit log files, oldest first; none if the files do not fit the configured size.
- * Files at the start of the log are known to be missing only if this version wrote the checkpoint last.
+ * Files at the start of the log are known to be missing only if Apogee has used the store last.
  */
 export function damagedFiles(facts: StoreFacts): LogFileDamage[] {
   const { files, fileSize, folder, own } = facts
@@ -207,8 +209,8 @@ export function damagedFiles(facts: StoreFacts): LogFileDamage[] {
   const synced = own?.flushedThrough ?? 0
   // An empty log may have moved its start since the checkpoint.
   const recorded = own?.files !== undefined && own.files.start < synced ? own.files.start : null
-  const isFirstKnown = recorded !== null && !facts.hasApacheRun
-  const first = Math.min(files[0]?.start ?? Infinity, isFirstKnown ? recorded : Infinity)
+  const expected = (facts.hasApacheRun ? null : recorded) ?? facts.formerStart
+  const first = Math.min(files[0]?.start ?? Infinity, expected ?? Infinity)
   // Records are known to exist below this offset.
   const end = Math.max(
     files.at(-1)?.start ?? 0,

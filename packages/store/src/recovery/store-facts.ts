@@ -2,11 +2,14 @@ import type { Disk } from '@apogee/env'
 import { isBadPlace } from '../bad-place.ts'
 import { AbortFile } from '../checkpoint/abort-file.ts'
 import { readCheckpoints } from '../checkpoint/apogee-checkpoint.ts'
-import { hasApacheRun } from '../checkpoint/lock-mark.ts'
+import { hasApacheRun, isLockMarked } from '../checkpoint/lock-mark.ts'
 import { listLogFiles, logFileName } from '../commit-log/log-files.ts'
 import { headsIn } from '../commit-log/record-heads.ts'
+import { readIfPossible } from '../config-file/read-config.ts'
+import { SUMS_FILE } from '../consume-queue/sums-file.ts'
 import { readAt } from '../file-access.ts'
 import type { MessageStoreOptions } from '../options.ts'
+import { AGES_FILE, oldestFileIn } from '../retention/file-ages.ts'
 import { hasQueueFiles, isRestored } from './absent-log.ts'
 import type { StoreFacts } from './plan-open.ts'
 import { RESTORE_FOLDER } from './unfinished-restore.ts'
@@ -34,6 +37,7 @@ export function readStoreFacts(disk: Disk, layout: LogLayout): StoreFacts {
   const place = { root, folder, fileSize, files, own }
   return {
     ...place,
+    formerStart: own === null && files.length > 0 ? formerStartOf(disk, root, fileSize) : null,
     isRestoring: disk.exists(`${root}/${RESTORE_FOLDER}`),
     crashed,
     isCopy,
@@ -41,6 +45,22 @@ export function readStoreFacts(disk: Disk, layout: LogLayout): StoreFacts {
     hasApacheRun: hasApacheRun(disk, root),
     hasQueuesBeyondLog: end < (own?.flushedThrough ?? 0) && hasQueueFiles(disk, root),
     isRestored: isRestored(disk, place),
+  }
+}
+
+function formerStartOf(disk: Disk, root: string, fileSize: number): number | null {
+  // A discarded log takes all of these files with it, and Apache's retention does not update the ages.
+  const isSameLog = ['apogee.checkpoint', 'checkpoint', SUMS_FILE].some((name) =>
+    disk.exists(`${root}/${name}`),
+  )
+  if (!isSameLog || !isLockMarked(disk, root)) return null
+  const saved = readIfPossible(disk, `${root}/${AGES_FILE}`, { readOnly: true })
+  try {
+    const start = oldestFileIn(saved?.toString() ?? '{}')
+    return start !== null && start % fileSize === 0 ? start : null
+  } catch {
+    // Maintenance reports the damaged file when it loads the ages.
+    return null
   }
 }
 
