@@ -73,6 +73,8 @@ export async function followAdvice(
   const findings = await doctor(history)
   history.oracle.checkFindings(findings)
   if (findings.some(({ text }) => text.includes('swap the roles'))) await swapRoles(history)
+  const unseeded = findings.find(({ text }) => text.includes('all its brokers with empty stores'))
+  if (isLastResort && unseeded !== undefined) await startAllEmpty(history, unseeded)
   if (isLastResort && (await followLogs(history, findings))) return findings
   const stuck = findings.find((one) => isLastResort && isStuckInLoss(history, one))
   const lastResorts =
@@ -187,6 +189,19 @@ async function swapRoles(history: History): Promise<void> {
   await scene.stop(...pair)
   for (const server of pair) Object.assign(server.values, roles.pop())
   for (const server of pair) server.resume()
+  await scene.calm()
+}
+
+/** Does nothing unless every log of the broker name is empty. */
+async function startAllEmpty(history: History, finding: Finding): Promise<void> {
+  const { scene } = history
+  const all = scene.servers.filter(({ brokerName }) => brokerName === brokerNameOf(finding))
+  if (!hasOnlyStandbys(history) || all.some(({ volume }) => volume.logFiles.length > 0)) return
+  await scene.stop(...all)
+  for (const server of all) server.volume.remove(ROOT)
+  for (const server of all.filter(({ site }) => site === 'a')) server.values.standbyOf = ''
+  for (const server of all) server.resume()
+  scene.primary = 'a'
   await scene.calm()
 }
 

@@ -507,3 +507,17 @@ describe('the logged advice restores a Raft group whose members cannot register'
     { seed: 80036, keepsMaster: false },
   )
 })
+
+describe("doctor's advice restarts a broker name of which only empty standbys are left", () => {
+  history(
+    'sync+standby',
+    'switched',
+    [
+      'kill b0',
+      'give a0 an empty volume',
+      "give a1 a copy of its peer's store",
+      'give b0 an empty volume',
+    ],
+    { seed: 84031, keepsMaster: false },
+  )
+})

@@ -126,7 +126,7 @@ function checkNames(brokers: readonly SiteBroker[]): Check[] {
           ID,
           name,
           'has no standby that can be promoted',
-          'start one that is not configured as a slave, and let it replicate; if the primary is lost and only a slave has the messages, swap the roles in their settings',
+          'start one that is not configured as a slave, and let it replicate; if the primary is lost and only a slave has the messages, swap the roles in their settings. If no store has them, start all its brokers with empty stores, and without standbyOf at the primary site, where you can restore a backup first',
         ),
       )
     if (standbys.length > 0 && primaries.length > 0) {
