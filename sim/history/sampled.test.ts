@@ -521,3 +521,7 @@ describe("doctor's advice restarts a broker name of which only empty standbys ar
     { seed: 84031, keepsMaster: false },
   )
 })
+
+describe('a range that both logs lack is no divergence after a backup has made it a hole on the master', () => {
+  history('async', 'filled', ['empty the test cluster', 'back up', 'restart a0'], { seed: 76240 })
+})

@@ -20,6 +20,8 @@ const CONNECTIONS_MAX = 64
 const HANDSHAKE_TIMEOUT_MS = 5000
 /** How long after a lost connection a slave tries again. */
 const RETRY_MS = 1000
+/** A comparison begins at the end of the logs, and a note must fit HA_NOTE_MAX. */
+const NOTED_HOLES_MAX = 32
 
 /** Returns the options of a master's replication port. */
 export function haMasterOptions(values: BrokerConfigValues): HaMasterOptions {
@@ -65,6 +67,7 @@ export function storeNoteOf(
   takesBack: boolean,
 ): HaStoreNote {
   const { replicaSetId, storeId } = identity
+  const holes = store.replication.holes?.slice(-NOTED_HOLES_MAX) ?? []
   return {
     storeId,
     replicaSetId,
@@ -72,6 +75,7 @@ export function storeNoteOf(
     takesBack,
     expiredBelow: store.expiredBelow,
     losses: logBreaks.losses,
+    ...(holes.length > 0 && { holes: holes.map(({ from, storeMs, to }) => [from, to, storeMs]) }),
   }
 }
 

@@ -245,7 +245,11 @@ export class ApogeeSession extends SlaveSession {
     const store = decodeHaStoreNote(payload)
     if (isMalformed(store)) this.failMalformed(store)
     else if (this.greetings !== null) this.refuseOutOfTurn('STORE')
-    else this.host.core.masterStore = store
+    else {
+      this.host.core.masterStore = store
+      const holes = store.holes?.map(([from, to, storeMs]) => ({ from, to, storeMs })) ?? []
+      this.host.replication.adoptHoles?.(holes)
+    }
   }
 
   private verdictRead(payload: Buffer): void {

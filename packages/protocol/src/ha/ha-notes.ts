@@ -20,6 +20,8 @@ export interface HaStoreNote {
   readonly expiredBelow?: number
   /** The points at which this side's log continues after a loss, each as offset, wall time, and 1 for a fork. */
   readonly losses?: readonly HaLoss[]
+  /** The last parts of this side's log that read as hole records, each as start, end and store time. */
+  readonly holes?: readonly (readonly [from: number, to: number, storeMs: number])[]
 }
 
 export type HaLoss = readonly [position: number, atMs: number, isFork: number]
@@ -60,6 +62,7 @@ export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
   const {
     address,
     expiredBelow,
+    holes,
     losses,
     replicaSetId = null,
     storeId,
@@ -71,7 +74,8 @@ export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
   return {
     ...note,
     ...(isOffset(expiredBelow) && { expiredBelow }),
-    ...(Array.isArray(losses) && { losses: losses.filter(isLoss) }),
+    ...(Array.isArray(losses) && { losses: losses.filter(isTriple) }),
+    ...(Array.isArray(holes) && { holes: holes.filter(isTriple) }),
   }
 }
 
@@ -99,7 +103,7 @@ export function membersOf(json: string): Record<string, unknown> {
   }
 }
 
-function isLoss(value: unknown): value is HaLoss {
+function isTriple(value: unknown): value is readonly [number, number, number] {
   return Array.isArray(value) && value.length === 3 && value.every(isOffset)
 }
 

@@ -1,8 +1,8 @@
 import { insertBounded } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { RECORD_MIN_SIZE, RecordView } from '@apogee/protocol'
+import { RECORD_BLANK_MIN_SIZE, RECORD_MIN_SIZE, RecordView } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
-import type { Hole } from '../commit-log/hole-record.ts'
+import { HEAD_BYTES, type Hole } from '../commit-log/hole-record.ts'
 import { judgeRecord } from '../commit-log/judge-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import type { Tail } from '../commit-log/tail.ts'
@@ -69,6 +69,25 @@ export class LogHoles {
   /** The end of the last hole; 0 without one. */
   get end(): number {
     return this.holes.at(-1)?.to ?? 0
+  }
+
+  /** The holes as they are read now, oldest first. */
+  get all(): Hole[] {
+    return this.holes.flatMap((hole) => this.unrepaired(hole) ?? [])
+  }
+
+  /** See LogReplication.adoptHoles. They are not saved, because the master sends them with each connection. */
+  adopt(offered: readonly Hole[]): void {
+    const { files, repairs } = this.deps
+    for (const hole of offered) {
+      const { from, to } = hole
+      const isEncodable =
+        files.startOf(to - 1) === files.startOf(from) &&
+        to - from >= (to % files.fileSize === 0 ? RECORD_BLANK_MIN_SIZE : HEAD_BYTES)
+      if (!isEncodable || !repairs.missing.some((one) => one[0] <= from && to <= one[1])) continue
+      const others = this.holes.filter((one) => one.to <= from || to <= one.from)
+      this.holes = [...others, hole].sort((a, b) => a.from - b.from)
+    }
   }
 
   /** Resolves when the file is no longer being written. */

@@ -1,5 +1,6 @@
 import type { DiskError } from '@apogee/env'
 import type { RecordView } from '@apogee/protocol'
+import type { Hole } from '../commit-log/hole-record.ts'
 
 /**
  * A store's log as replication sees it, on masters and slaves. Offsets are physical offsets of the log. While the store
@@ -68,6 +69,10 @@ export interface LogReplication {
   awaitsRepair?(from: number, to: number): boolean
   /** Bytes of damaged ranges that were repaired since the start. */
   readonly repairedBytes?: number
+  /** The damaged parts that `read` gives as hole records, oldest first. */
+  readonly holes?: readonly Hole[]
+  /** Makes the parts that this log lacks too read as the master's hole records, so that a comparison finds them equal. */
+  adoptHoles?(holes: readonly Hole[]): void
 
   // For the master:
   /**

@@ -1,5 +1,7 @@
 import type { RecordView } from '@apogee/protocol'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { Hole } from '../commit-log/hole-record.ts'
+import type { LogHoles } from '../repair/log-holes.ts'
 import { ReadFor, type ReadOwner } from '../schedule/read-owner.ts'
 import type { ReadDone } from '../schedule/read-scheduler.ts'
 import type { CopyPurpose, LogReplication, ReplicaWriter } from './log-replication.ts'
@@ -30,6 +32,7 @@ export class ProgressListeners {
 
 interface StoreReplicationDeps extends VerifiedReadsDeps {
   log: CommitLog
+  holes: LogHoles
   replica: ReplicaWriter
   listeners: ProgressListeners
   /** Keeps retention from deleting the log from `offset` on. */
@@ -123,8 +126,16 @@ export class StoreReplication implements LogReplication {
     return this.deps.repairs.repairedBytes
   }
 
+  get holes(): readonly Hole[] {
+    return this.deps.holes.all
+  }
+
+  adoptHoles(holes: readonly Hole[]): void {
+    this.deps.holes.adopt(holes)
+  }
+
   resumeAt(offset: number): void {
-    this.deps.holes?.check(offset, false)
+    this.deps.holes.check(offset, false)
   }
 
   boundaryAtOrBelow(offset: number): Promise<number> {
