@@ -23,6 +23,7 @@ export interface RangeRepairDeps extends KeepDamagedDeps {
   reader: LogReader
   dispatcher: Pick<RecordDispatcher, 'dispatchRepaired'>
   newScan: () => LogScan
+  written: () => number
 }
 
 interface RepairHost {
@@ -88,7 +89,8 @@ export class RangeRepair {
     if (host.isStopped()) return
     const copy = await this.fetch(at, range.to, (bytes) => this.runOf(bytes, false).end > at)
     if (host.isStopped()) return
-    const copied = this.runOf(copy.bytes, false)
+    const copied = await this.beforeIntact(this.runOf(copy.bytes, false))
+    if (host.isStopped()) return
     if (copied.end > at) return await this.write(copied)
     if (!isConfirmed(range)) {
       this.isFinal = copy.isFinal
@@ -119,6 +121,14 @@ export class RangeRepair {
     return answer instanceof Uint8Array ? { ...none, from, bytes: answer } : { ...none, ...answer }
   }
 
+  /** Ends a run before the first intact record that it would overwrite, as the records of a diverged log can. */
+  private async beforeIntact(run: Run): Promise<Run> {
+    const end = this.at + run.bytes.length
+    if (end === this.at) return run
+    const next = await this.searchBelow(end, this.deps.written())
+    return next < end ? this.runOf(run.bytes.subarray(0, next - this.at), false) : run
+  }
+
   /** Whether these bytes can replace the record at `offset`. Hole records and rejected bytes cannot. */
   private isCopy(record: Uint8Array, offset: number): boolean {
     const { deps, range, view } = this
@@ -140,13 +150,18 @@ export class RangeRepair {
     const { at, host, range } = this
     // A lost range has been searched before.
     if (range.state === 'lost' || this.deps.files.isRecreated(at) || host.isStopped()) return limit
-    // A record that begins below the limit may end above it.
+    return await this.searchBelow(limit, range.to)
+  }
+
+  /** Returns the offset of the next intact record that begins below `limit` and ends within `end`, or `limit`. */
+  private async searchBelow(limit: number, end: number): Promise<number> {
+    const { at, host } = this
     let searched = 0
     const isWanted = (bytes: number): Promise<boolean> => {
       searched += bytes
       return Promise.resolve(!host.isStopped() && searched / 2 < limit - at)
     }
-    return Math.min(limit, await this.scan.search(at, range.to, isWanted))
+    return Math.min(limit, await this.scan.search(at, end, isWanted))
   }
 
   private runOf(source: Uint8Array, isOwn: boolean): Run {

@@ -1,6 +1,7 @@
 import { deepEqual, equal, notEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import { diskError, RepairScene } from '../testing/repair-scene.ts'
+import { testRecord } from '../testing/test-record.ts'
 
 const message = { topic: 'T', queueId: 0, queueOffset: 1 }
 const NAMED = [{ topic: 'T', queueId: 0, from: 1, to: 2 }]
@@ -16,6 +17,15 @@ test('readers of a damaged record wait for one repair, which begins at once', as
   deepEqual([it.listed, it.queue.missing, it.damage.open[0]!.kind], [['100-200'], [], 'record'])
   equal(await it.ends(waiting), true)
   deepEqual([it.isIntact, it.asked, it.listed, it.dispatched], [true, [100], [], []])
+})
+
+test("a diverged replica's longer record does not overwrite the next intact record", async () => {
+  const it = new RepairScene().connect()
+  testRecord(100, { body: Buffer.from('a longer body') }).copy(it.intact, 100)
+  it.corrupt(100)
+  const before = Buffer.from(it.bytes)
+  equal(await it.ends(it.queue.report(100, 205, {})), true)
+  deepEqual([it.asked, it.bytes], [[100], before])
 })
 
 test('damage that a reader only suspects does not count as a missing record', () => {

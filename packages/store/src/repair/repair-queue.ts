@@ -27,7 +27,6 @@ interface RepairQueueDeps
   extends RangeRepairDeps,
     LostMessagesDeps,
     Pick<LossDeps, 'afterReturn' | 'beforeLoss'> {
-  written: () => number
   /** The end of the records that are on disk and dispatched. */
   end: () => number
   /** Called when no record is missing any more. */
