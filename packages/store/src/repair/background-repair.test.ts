@@ -105,6 +105,13 @@ test('a range without a copy is reported as lost once, and is repaired if a copy
   deepEqual([it.isIntact, it.listed, it.completions], [true, [], 1])
 })
 
+test('records that a returned file has replaced are repaired after its own range', async () => {
+  const it = new RepairScene([[0, 300]]).connect()
+  it.corrupt(300, 500)
+  await it.runFor(5000)
+  deepEqual([it.isIntact, it.asked, it.listed], [true, [300], []])
+})
+
 test('a range is pending only while there is a replica to ask', async () => {
   const it = new RepairScene()
   it.scanFinds(100)

@@ -363,6 +363,9 @@ export class RepairQueue {
       const outcome = await this.attempt(range, source)
       hasReturned ||= this.repairedBytes > repairedBytes && this.mayBeSkipped(range)
       if (outcome === 'no_copy') this.ranges.markLost(range.from, range.to)
+      // A file that has returned lacks the records that were appended to its placeholder.
+      if (outcome === 'repaired' && isConfirmed(range))
+        await this.examine(range.to).catch((err) => this.logFailure(range.to, err))
     }
     this.isRepairing = false
     if (this.isStopped) return
