@@ -53,7 +53,9 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   if (missing > 0 && missing <= context.options.holeUnitsMax && physicalOffset >= context.logMin) {
     extendBack(queue, queueOffset, physicalOffset)
   }
-  if (!isReplaced(queue, queueOffset, record)) return
+  const fate = fateOf(queue, queueOffset, record)
+  if (fate === 'rebuilt') widenRebuild(queue, queueOffset, physicalOffset)
+  if (fate !== 'replaced') return
   const bytes = Buffer.alloc(UNIT_SIZE)
   writeInt64(bytes, 0, context.unit.physicalOffset)
   writeInt32(bytes, 8, context.unit.size)
@@ -86,10 +88,8 @@ function isRecreated(queue: ConsumeQueue, queueOffset: number, record: RepairedR
   return queueOffset < queue.end && hasRoom && endsBefore(queue, damagedFrom)
 }
 
-/** Whether the last unit of the queue is that of a record before `physicalOffset`. */
-function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
-  const { unit } = queue.context
-  // `lastPosition` does not go back when the repair appends the records of a deleted topic.
+/** Reads the last unit into `context.unit`. Returns false if it is absent, a filler, or damaged. */
+function endsWithRecord(queue: ConsumeQueue): boolean {
   try {
     if (queue.minOffset() === queue.end || !queue.unitNow(queue.end - 1)) return false
   } catch (error) {
@@ -97,37 +97,54 @@ function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
     if (isRebuilding(error)) return false
     throw error
   }
-  return unit.size !== FILLER_SIZE && unit.physicalOffset < physicalOffset
+  return queue.context.unit.size !== FILLER_SIZE
+}
+
+/** Whether the last unit of the queue is that of a record before `physicalOffset`. */
+function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
+  // `lastPosition` does not go back when the repair appends the records of a deleted topic.
+  return endsWithRecord(queue) && queue.context.unit.physicalOffset < physicalOffset
 }
 
 /** Whether the last unit of the queue is that of a record at or after `position`. */
 function endsAfter(queue: ConsumeQueue, position: number): boolean {
-  if (queue.lastPosition < position || queue.minOffset() === queue.end) return false
-  return queue.unitNow(queue.end - 1) && queue.context.unit.size !== FILLER_SIZE
+  return queue.lastPosition >= position && endsWithRecord(queue)
 }
 
 /**
- * Reads the unit into `context.unit`, and returns whether the repaired record replaces it: it is a filler, or describes
- * a record that the repair has overwritten with the records of a diverged log, or one of a deleted topic of the same name.
- * A damaged block is rebuilt instead.
+ * Reads the unit into `context.unit`. The repaired record replaces it if it is a filler, or describes a record that the
+ * repair has overwritten with the records of a diverged log, or one of a deleted topic of the same name. A damaged block is
+ * rebuilt instead.
  */
-function isReplaced(queue: ConsumeQueue, queueOffset: number, record: RepairedRecord): boolean {
+function fateOf(
+  queue: ConsumeQueue,
+  queueOffset: number,
+  record: RepairedRecord,
+): 'kept' | 'rebuilt' | 'replaced' {
   const { unit } = queue.context
   const { damagedFrom, damagedTo, physicalOffset, size } = record
   try {
     const hasPrevious =
       queueOffset > 0 && queue.unitNow(queueOffset - 1) && unit.size !== FILLER_SIZE
     const previous = hasPrevious ? unit.physicalOffset : -1
-    if (!queue.unitNow(queueOffset)) return false
+    if (!queue.unitNow(queueOffset)) return 'kept'
     // The records of a queue are in the order of the log, and only a recreated queue has a second record at offset 0.
-    if (unit.physicalOffset < (queueOffset === 0 ? physicalOffset : previous)) return true
+    if (unit.physicalOffset < (queueOffset === 0 ? physicalOffset : previous)) return 'replaced'
     const isDamaged = damagedFrom <= unit.physicalOffset && unit.physicalOffset < damagedTo
     const differs = unit.physicalOffset !== physicalOffset || unit.size !== size
-    return unit.size === FILLER_SIZE || (isDamaged && differs)
+    return unit.size === FILLER_SIZE || (isDamaged && differs) ? 'replaced' : 'kept'
   } catch (error) {
-    if (isRebuilding(error)) return false
+    if (isRebuilding(error)) return 'rebuilt'
     throw error
   }
+}
+
+/** A rebuild searches the log within the bounds of the checksums, and a filler's place is after its record. */
+function widenRebuild(queue: ConsumeQueue, queueOffset: number, physicalOffset: number): void {
+  const { context, sums } = queue
+  if (sums === null || queueOffset < sums.checkedFrom || queueOffset >= sums.end) return
+  sums.lowerPlaces(context.sums, queueOffset, physicalOffset)
+  context.truncations++
 }
 
 function writeUnit(queue: ConsumeQueue, queueOffset: number, bytes: Buffer): void {
