@@ -125,6 +125,11 @@ function prepareInRecovery(
     startMidway(queue, queueOffset)
     return true
   }
+  if (!first && wasRecreatedInHole(queue, queueOffset, physicalOffset)) {
+    startMidway(queue, 0)
+    bridge(queue, queueOffset, physicalOffset)
+    return true
+  }
   if (queueOffset <= queue.end) {
     if (queueOffset === queue.end && !first) return true
     if (isOffsetReused(queue, queueOffset, physicalOffset)) return false
@@ -164,6 +169,17 @@ function prepareInRecovery(
 function wasRecreatedAt(queue: ConsumeQueue, queueOffset: number): boolean {
   if (queueOffset >= queue.end || queueOffset <= queue.lowest()) return false
   return queue.context.savedStarts?.startedAt(queue, queueOffset) === true
+}
+
+/** Whether the last run had begun the queue at 0 after its last record so far, in a part of the log that is damaged now. */
+function wasRecreatedInHole(
+  queue: ConsumeQueue,
+  queueOffset: number,
+  physicalOffset: number,
+): boolean {
+  const { context, end, lastPosition } = queue
+  if (queueOffset === 0 || queueOffset >= end) return false
+  return context.savedStarts?.beganBetween(queue, lastPosition, physicalOffset) === true
 }
 
 /**

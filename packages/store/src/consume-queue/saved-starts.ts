@@ -8,6 +8,8 @@ interface QueueName {
 export interface SavedStart extends QueueName {
   /** Retention has deleted all messages below this offset, and perhaps some above it. */
   readonly start: number
+  /** The log offset of the message at queue offset 0, if the checksums still cover it. */
+  readonly firstPlace?: number
 }
 
 export function savedStartOf(owner: SumsOwner, sums: QueueSums, logMin: number): number {
@@ -23,7 +25,7 @@ export class SavedStarts {
   /** The number of records that fit into the ranges that this recovery has skipped so far. */
   skippedRecords = 0
   private readonly starts: readonly SavedStart[]
-  private byQueue: Map<string, number> | null = null
+  private byQueue: Map<string, SavedStart> | null = null
 
   constructor(starts: readonly SavedStart[]) {
     this.starts = starts
@@ -32,17 +34,23 @@ export class SavedStarts {
   /** Returns the offset at which a queue starts that has no intact record below `offset`. */
   startOf(queue: QueueName, offset: number): number {
     if (this.skippedRecords === 0) return offset
-    const saved = this.savedOf(queue) ?? offset
+    const saved = this.savedOf(queue)?.start ?? offset
     return Math.min(offset, Math.max(saved, offset - this.skippedRecords))
   }
 
   /** Whether the queue started at `offset` in the last run, and the records before it can be in a skipped range. */
   startedAt(queue: QueueName, offset: number): boolean {
-    return offset <= this.skippedRecords && this.savedOf(queue) === offset
+    return offset <= this.skippedRecords && this.savedOf(queue)?.start === offset
   }
 
-  private savedOf(queue: QueueName): number | undefined {
-    this.byQueue ??= new Map(this.starts.map((one) => [keyOf(one), one.start]))
+  /** Whether the queue of the last run had its offset 0 between two log offsets, exclusive. */
+  beganBetween(queue: QueueName, from: number, to: number): boolean {
+    const place = this.savedOf(queue)?.firstPlace
+    return place !== undefined && from < place && place < to
+  }
+
+  private savedOf(queue: QueueName): SavedStart | undefined {
+    this.byQueue ??= new Map(this.starts.map((one) => [keyOf(one), one]))
     return this.byQueue.get(keyOf(queue))
   }
 }

@@ -49,7 +49,8 @@ export function loadSums(
     const { end, lastPlace, queueId, topic } = sums
     const start = savedStartOf(queues.sums, sums, files.minOffset)
     const isGone = planned.whole && isExpired(sums) && hasNoFiles(sums)
-    return { end, isGone, lastPlace, queueId, start, topic }
+    const first = sums.checkedFrom === 0 && { firstPlace: sums.firstPlace }
+    return { end, isGone, lastPlace, queueId, start, topic, ...first }
   })
   for (const { isGone, queueId, topic } of ends)
     if (isGone) queues.sums.remove(queues.sums.get(topic, queueId)!)
