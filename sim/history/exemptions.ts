@@ -31,6 +31,13 @@ const EXEMPTIONS: readonly Exemption[] = [
     applies: ({ ledger }) => ledger.has('rollback', 'forgotten'),
   },
   {
+    allows: 'a message with an intact copy is not served',
+    reason:
+      'A broker has run without its log and its checkpoint, and has reused the queue offsets of files that then returned. It reports the new messages as lost.',
+    applies: ({ ledger }) =>
+      ledger.has('unmounted') && ledger.has('no checkpoint') && ledger.has('reused offset'),
+  },
+  {
     allows: 'a committed offset is lost',
     reason:
       'The offset was only in a table that is lost or was not saved yet, or it counted messages that are gone.',

@@ -62,6 +62,8 @@ export class Oracle {
   checkFindings(findings: readonly { id: string; text: string }[]): void {
     const damage = findings.filter(({ id }) => id === 'damage')
     if (damage.length > 0) this.reported()
+    if (damage.some(({ text }) => text.includes('no intact copy of consume queue')))
+      this.scene.ledger.note('reused offset')
     this.checkAlarms(damage.map(({ text }) => text))
   }
 

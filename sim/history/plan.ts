@@ -41,8 +41,7 @@ export function drawPlan(seed: number, faultsMax: number = STEPS): Plan {
     const ofVictim = texts.filter((text) => text.includes(victim))
     return pick(ofVictim.length > 0 && prng.chance(0.5) ? ofVictim : texts)
   }
-  // `unmounted` is only enumerated: see "Known failures" in docs/internals/simulator.md.
-  const from = pick([...preparedStates(layout).keys()].filter((name) => name !== 'unmounted'))
+  const from = pick([...preparedStates(layout).keys()])
   const keepsMaster = prng.chance(0.5)
   const steps: string[] = []
   while (steps.length < STEPS) {

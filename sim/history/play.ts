@@ -46,8 +46,7 @@ export async function finish(history: History): Promise<void> {
   scene.heal()
   for (const { end } of scene.hindrances.values()) await end()
   scene.hindrances.clear()
-  for (const server of scene.servers.filter(({ unmounted }) => unmounted !== null))
-    await scene.whileStopped(server, () => history.byOperator(() => mount(server)))
+  await mountAll(history)
   for (const server of scene.servers) if (server.refusal === null) server.resume()
   await followAllAdvice(history)
   for (const name of scene.brokerNames) {
@@ -81,6 +80,25 @@ export async function finish(history: History): Promise<void> {
   if (scene.ledger.has('fault', 'rollback')) return
   await scene.stop(...scene.servers)
   for (const server of scene.brokers) await followOfflineAdvice(history, server)
+}
+
+/** Follows the manual: the logs of several brokers return one at a time, so that each can repair what its files replace. */
+async function mountAll(history: History): Promise<void> {
+  const { scene } = history
+  const [first, ...others] = scene.servers.filter(({ unmounted }) => unmounted !== null)
+  const mountLog = (server: Server): Promise<void> =>
+    scene.whileStopped(server, () => history.byOperator(() => mount(server)))
+  if (first !== undefined) await mountLog(first)
+  for (const next of others) {
+    for (const server of scene.servers) if (server.refusal === null) server.resume()
+    await scene.calm()
+    await scene.comes(() => !scene.brokers.some(isRepairing), REPAIR_PAUSE_MS)
+    await mountLog(next)
+  }
+}
+
+function isRepairing({ services }: Server): boolean {
+  return services?.store.damageReport.open.some(({ isLost }) => !isLost) === true
 }
 
 /** Rule 5: following the advice resolves every finding. */

@@ -525,3 +525,50 @@ describe("doctor's advice restarts a broker name of which only empty standbys ar
 describe('a range that both logs lack is no divergence after a backup has made it a hole on the master', () => {
   history('async', 'filled', ['empty the test cluster', 'back up', 'restart a0'], { seed: 76240 })
 })
+
+describe('the rebuild of a damaged queue finds records that were repaired meanwhile', () => {
+  history(
+    'sync',
+    'aged',
+    ['promote a1', 'put back the older commitlog of a1', 'put back the older consumequeue of a1'],
+    { seed: 85614, keepsMaster: false },
+  )
+})
+
+describe("a repair does not overwrite intact messages with a diverged slave's records", () => {
+  history(
+    'sync',
+    'alone',
+    [
+      'restore the backup on a0',
+      'recreate the topic',
+      'put back the older commitlog of a0',
+      'send',
+    ],
+    { seed: 85926, keepsMaster: false },
+  )
+})
+
+describe('a rebuild keeps the later messages of a queue that was recreated in a damaged range', () => {
+  history(
+    'raft',
+    'unmounted',
+    [
+      'kill a1',
+      'restart a0, and consume while reads of its consumequeue are slow',
+      'recreate the topic',
+      'send',
+      'send',
+    ],
+    { seed: 1001384, keepsMaster: false },
+  )
+})
+
+describe('a repaired message is reported if a returned file has a message at its queue offset', () => {
+  history(
+    'single+standby',
+    'unmounted',
+    ['stop b0', 'delete checkpoint of a0', 'send', 'start site b'],
+    { seed: 1000897, keepsMaster: false },
+  )
+})

@@ -86,7 +86,7 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
     'Expected after you restore a backup over a store. To use the copy, stop the broker and put it back under its original name, together with the other files of its time. Otherwise delete it.',
   log_file_truncated: `Find out what truncated the file or replaced it with an older version. ${NEEDS_COPY}`,
   log_files_missing:
-    'If the files still exist elsewhere, for example under another `storePathCommitLog`, stop the broker immediately and copy them back. A broker with replicas recovers the messages from them. To free disk space, lower `fileReservedTime` instead of deleting files.',
+    'If the files still exist elsewhere, for example under another `storePathCommitLog`, stop the broker immediately and copy them back, on one replica at a time. A broker with replicas recovers the messages from them. To free disk space, lower `fileReservedTime` instead of deleting files.',
   log_files_returned:
     'No action needed. Consumers may receive later messages of the same queues again.',
   log_padding_cleared: REPAIRED,

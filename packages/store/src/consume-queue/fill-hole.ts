@@ -5,7 +5,7 @@ import { isRebuilding } from './block-check.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import { extendBack } from './extend-back.ts'
 import { FILLER_SIZE, UNIT_SIZE } from './layout.ts'
-import { beginAnew, bridge } from './queue-recovery.ts'
+import { beginAnew, bridge, reportReused } from './queue-recovery.ts'
 import { sumOf } from './queue-sums.ts'
 
 interface RepairedRecord {
@@ -55,6 +55,7 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   }
   const fate = fateOf(queue, queueOffset, record)
   if (fate === 'rebuilt') widenRebuild(queue, queueOffset, physicalOffset)
+  if (fate === 'reused') reportReused(queue, queueOffset, physicalOffset)
   if (fate !== 'replaced') return
   const bytes = Buffer.alloc(UNIT_SIZE)
   writeInt64(bytes, 0, context.unit.physicalOffset)
@@ -114,13 +115,13 @@ function endsAfter(queue: ConsumeQueue, position: number): boolean {
 /**
  * Reads the unit into `context.unit`. The repaired record replaces it if it is a filler, or describes a record that the
  * repair has overwritten with the records of a diverged log, or one of a deleted topic of the same name. A damaged block is
- * rebuilt instead.
+ * rebuilt instead. `reused`: the unit is that of an earlier message, which keeps the offset.
  */
 function fateOf(
   queue: ConsumeQueue,
   queueOffset: number,
   record: RepairedRecord,
-): 'kept' | 'rebuilt' | 'replaced' {
+): 'kept' | 'rebuilt' | 'replaced' | 'reused' {
   const { unit } = queue.context
   const { damagedFrom, damagedTo, physicalOffset, size } = record
   try {
@@ -132,7 +133,8 @@ function fateOf(
     if (unit.physicalOffset < (queueOffset === 0 ? physicalOffset : previous)) return 'replaced'
     const isDamaged = damagedFrom <= unit.physicalOffset && unit.physicalOffset < damagedTo
     const differs = unit.physicalOffset !== physicalOffset || unit.size !== size
-    return unit.size === FILLER_SIZE || (isDamaged && differs) ? 'replaced' : 'kept'
+    if (unit.size === FILLER_SIZE || (isDamaged && differs)) return 'replaced'
+    return unit.physicalOffset < physicalOffset ? 'reused' : 'kept'
   } catch (error) {
     if (isRebuilding(error)) return 'rebuilt'
     throw error

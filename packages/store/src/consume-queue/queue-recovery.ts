@@ -79,10 +79,21 @@ export function loadFiles(queue: ConsumeQueue): void {
  * at 0, so another offset means that the master has lost the end of its queue. The queue keeps its messages.
  */
 function isOffsetReused(queue: ConsumeQueue, queueOffset: number, physicalOffset: number): boolean {
-  const { context, lastPosition, queueId, topic } = queue
+  const { context, lastPosition } = queue
   const isNewer = lastPosition < physicalOffset && (lastPosition >= 0 || !context.recovering)
   if (queueOffset === 0 || queueOffset >= queue.end || !isNewer) return false
   if (queue.minOffset() === queue.end) return false
+  reportReused(queue, queueOffset, physicalOffset)
+  return true
+}
+
+/** Reports a record as lost, because its queue has an earlier message at its offset. */
+export function reportReused(
+  queue: ConsumeQueue,
+  queueOffset: number,
+  physicalOffset: number,
+): void {
+  const { context, queueId, topic } = queue
   const file = context.folderOf(topic, queueId)
   const range = { from: queueOffset, to: queueOffset + 1 }
   context.damage?.lost({ kind: 'queue', file, ...range }, [{ topic, queueId, ...range }])
@@ -97,7 +108,6 @@ function isOffsetReused(queue: ConsumeQueue, queueOffset: number, physicalOffset
     },
     'A record has the queue offset of an earlier message; this broker keeps the earlier one, and does not deliver the record',
   )
-  return true
 }
 
 /** Prepares the queue to take `queueOffset` as its next unit. Returns false when it must not. */

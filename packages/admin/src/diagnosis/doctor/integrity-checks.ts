@@ -19,7 +19,8 @@ const LOST_HINT =
   'start any replica that is down; if none has a copy, restore a backup or resend the data, and check the disk'
 const UNREPAIRED_HINT =
   'the broker keeps trying: start any replica that is down, and check the disk'
-const FILES_HINT = 'if log files were moved or are not mounted, stop the broker and put them back'
+const FILES_HINT =
+  'if log files were moved or are not mounted, stop the broker and put them back, on one replica at a time'
 const TABLE_HINT =
   'unless a replica repairs it, check its content, repeat any missing changes, and restart the broker; if nobody edited the file, check the disk'
 
