@@ -78,6 +78,9 @@ function truncate({ disk }: World, path: string, size: number): void {
 /** Leaves only the files that Apache's broker writes. */
 function asApache({ disk }: World): void {
   for (const name of disk.list(ROOT)) if (name.startsWith('apogee.')) disk.remove(`${ROOT}/${name}`)
+  const lock = disk.open(`${ROOT}/lock`, { create: true })
+  lock.writeNow(Buffer.from('lock'), 0)
+  lock.close()
 }
 
 function namedOffsets({ damage }: StoreCheckResult): number[] {
