@@ -572,3 +572,17 @@ describe('a repaired message is reported if a returned file has a message at its
     { seed: 1000897, keepsMaster: false },
   )
 })
+
+describe('a leader does not take lost messages for padding because its follower ends before them', () => {
+  history(
+    'witness',
+    'degraded',
+    [
+      'send',
+      'delete the middle log file of a0',
+      'kill the next start of a1 after save 17',
+      'kill a0',
+    ],
+    { seed: 90610 },
+  )
+})

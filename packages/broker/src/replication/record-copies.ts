@@ -40,6 +40,12 @@ const NO_COPY: Answer = {
   body: Buffer.alloc(0),
 }
 
+/** The response of a broker whose log ends before a range. Without the offset, the store could take the range for padding. */
+function noCopyBelow(copyFrom: number): Answer {
+  const fields = encodeHeader(CopyRangeResponseHeader, { copyFrom })
+  return { code: ResponseCode.SUCCESS, remark: '', fields, body: Buffer.alloc(0) }
+}
+
 export type ViewHeader = HeaderInput<typeof ViewMessageRequestHeader>
 
 export interface RecordCopiesDeps {
@@ -169,7 +175,8 @@ export class RecordCopies {
       node?.role === 'leader' ? node.peers.find((one) => one.address === address) : undefined
     if (peer === undefined) return this.ask(address, header, timeoutMs)
     const sameBelow = Math.max(node!.commit, peer.stored)
-    if (header.offset >= sameBelow) return Promise.resolve(peer.stored > 0 ? NO_COPY : null)
+    if (header.offset >= sameBelow)
+      return Promise.resolve(peer.stored > 0 ? noCopyBelow(header.copyEnd ?? header.offset) : null)
     const copyEnd = Math.min(header.copyEnd ?? sameBelow, sameBelow)
     return this.ask(address, { ...header, copyEnd }, timeoutMs)
   }
