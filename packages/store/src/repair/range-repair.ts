@@ -8,6 +8,7 @@ import type { LogFiles } from '../commit-log/log-files.ts'
 import { isTorn } from '../commit-log/plausible-record.ts'
 import { hasRecordMagic } from '../commit-log/record-heads.ts'
 import type { Tail } from '../commit-log/tail.ts'
+import type { DamageReport } from '../damage-report.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import type { LogReader } from '../read/log-reader.ts'
 import type { LogScan } from '../read/log-scan.ts'
@@ -19,6 +20,7 @@ import { type DamagedRange, isConfirmed } from './range-table.ts'
 export interface RangeRepairDeps extends KeepDamagedDeps {
   files: LogFiles
   checked: CheckedRanges
+  damage: DamageReport
   tail: Tail
   reader: LogReader
   dispatcher: Pick<RecordDispatcher, 'dispatchRepaired'>
@@ -245,8 +247,17 @@ export class RangeRepair {
     const start = await reader.fetchAlone(at, RECORD_MIN_SIZE).catch(() => null)
     if (start === null || !isZeros(start.subarray(RECORD_BLANK_MIN_SIZE))) return false
     if (!isZeros(start)) return !hasRecordMagic(start, 0)
-    const follows = this.unlogged.isCopied || range.state === 'lost'
+    const follows = this.unlogged.isCopied || (range.state === 'lost' && !this.hasLostMessages)
     return isUnexplained && follows && left < (await this.sizeAt(fileEnd)) + RECORD_BLANK_MIN_SIZE
+  }
+
+  /** Whether the consume queues have named messages in the damage at `at`. */
+  private get hasLostMessages(): boolean {
+    const { at } = this
+    return this.deps.damage.open.some(
+      ({ from = 0, kind, messages, to = 0 }) =>
+        kind !== 'queue' && from <= at && at < to && messages.length > 0,
+    )
   }
 
   /** Returns the size of the record at the start of a file; 0 if no copy has it. */
