@@ -586,3 +586,12 @@ describe('a leader does not take lost messages for padding because its follower 
     { seed: 90610 },
   )
 })
+
+test('a master that needs a lost record for its start is refused while its slave is down', async () => {
+  const steps = ['stop all', 'delete commitlog of a0', 'delete consumequeue of a0', 'start a0']
+  const lines: string[] = []
+  const plan = { seed: 1, keepsMaster: true, layout: 'async', from: 'aged', steps } as const
+  const { breach } = await runPlan(plan, (line) => lines.push(line))
+  equal(breach, null)
+  match(lines.join('\n'), /a0 refuses to start: STORE_REPAIR_PENDING/)
+})

@@ -233,7 +233,16 @@ async function groupChangeServices(
 ): Promise<Pick<BrokerServices, 'fenceLog' | 'groupChanges'>> {
   const host = base.advertised.bornHost
   const fenceLog = new FenceLog({ ...base, clock: env.clock, log, host })
-  await fenceLog.catchUp()
+  const { store } = base
+  // A queue entry that recovery could not rebuild is held until the log is repaired.
+  const isHeld = (): boolean =>
+    store.replication.awaitsRepair?.(0, store.maxPhysicalOffset) === true
+  try {
+    await unlessRepairStalls(fenceLog.catchUp(), { clock: env.clock, store }, isHeld)
+  } catch (error) {
+    fenceLog.close()
+    throw error
+  }
   const groupChanges = new GroupChanges({ ...base, clock: env.clock, log, fenceLog, pop })
   const { brokerRole, enableDLegerCommitLog } = base.config.values
   if (brokerRole !== 'SLAVE' && !enableDLegerCommitLog) await groupChanges.repeatTopicDeletions()

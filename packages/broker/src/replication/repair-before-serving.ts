@@ -52,18 +52,19 @@ export async function repairBeforeServing(
 
 /**
  * Resolves like `start`, whose reads wait for the replicas that may have a copy of a damaged record. Rejects with
- * STORE_REPAIR_PENDING once a read has waited for READ_WAIT_MS without any repair.
+ * STORE_REPAIR_PENDING once a read has waited for READ_WAIT_MS without any repair. `isWaiting` tells whether it waits.
  */
 export async function unlessRepairStalls<T>(
   start: Promise<T>,
   { clock, store }: Pick<RepairBeforeServingDeps, 'clock' | 'store'>,
+  isWaiting = (): boolean => store.awaitsCopy,
 ): Promise<T> {
   if (!store.lacksRecords) return await start
   const ended = Promise.allSettled([start]).then(() => true)
   let stalledAt = -1
   for (;;) {
     if (await within(clock, READ_WAIT_MS, ended, false)) return await start
-    const repaired = store.awaitsCopy ? (store.replication.repairedBytes ?? 0) : -1
+    const repaired = isWaiting() ? (store.replication.repairedBytes ?? 0) : -1
     if (repaired >= 0 && repaired === stalledAt)
       throw pendingError(store, 'the start must read a damaged record')
     stalledAt = repaired
