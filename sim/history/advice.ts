@@ -92,9 +92,10 @@ export async function followAdvice(
   return findings
 }
 
-/** Remembers advice that a server has logged. */
+/** Remembers the advice and the losses that a server has logged. */
 export function readLog(history: History, fields: object): void {
-  const { reason } = fields as { reason?: unknown }
+  const { event, reason } = fields as { event?: string; reason?: unknown }
+  if (event === 'messages_lost') history.scene.ledger.note('skipped loss')
   const [, id] = /if they do, start n(\d) with an empty store/.exec(String(reason)) ?? []
   if (id !== undefined) history.memberToEmpty = `a${id}`
 }

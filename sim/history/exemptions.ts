@@ -94,8 +94,11 @@ const EXEMPTIONS: readonly Exemption[] = [
     allows: 'a consumer has skipped messages',
     reason:
       'A running consumer has passed lost messages, which a restored store has again. That store has no record of the loss.',
-    applies: ({ ledger }, { consumer, wereLost }) =>
-      (wereLost === true || ledger.has('unmounted')) &&
+    applies: ({ brokers, ledger }, { consumer, wereLost }) =>
+      (wereLost === true ||
+        ledger.has('unmounted') ||
+        // After its first restore, a master does not know that a slave which is down has a copy.
+        (ledger.has('skipped loss') && brokers.some(({ rollbacks }) => rollbacks > 1))) &&
       consumer !== 'restarted' &&
       ledger.has('rollback'),
   },

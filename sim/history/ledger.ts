@@ -31,6 +31,7 @@ export interface Sent {
  * - `replica commit`: a consumer has committed an offset at a broker that was not the master.
  * - `partitioned rewind`: a consumer has found a lower offset than it had committed, while a link was cut.
  * - `resent`: the operator has run `standby resend`.
+ * - `skipped loss`: a broker has logged messages as lost, so its consumers no longer wait for them.
  * - `reused offset`: `doctor` has reported a message as lost whose queue offset belongs to another one.
  * - `emptied`: the operator has deleted the logs of all brokers.
  * - `kill`: a server ended without saving its tables.
@@ -53,6 +54,7 @@ export type Circumstance =
   | 'replica commit'
   | 'partitioned rewind'
   | 'resent'
+  | 'skipped loss'
   | 'reused offset'
   | 'emptied'
   | 'kill'

@@ -10,6 +10,8 @@ import type { Server } from './server.ts'
 export const FOREIGN_MESSAGE = 'm0'
 /** A standby needs this long to notice a silent link, and to ask its primary again. */
 const NOTICE_MS = 6000
+/** A Raft member that finds damage soon after its start tries to repair it for this long before it serves. */
+const DAMAGED_LEADER_MS = 30_000
 
 interface History {
   readonly scene: Scene
@@ -133,7 +135,9 @@ export async function checkSwitch(
   // The switch checks again, while a status may be one poll old.
   if (isCertain && !wasIncomplete)
     oracle.violate({ rule: 'truth', text: 'a ready site was not switched to' }, site)
-  if (!(await scene.comes(() => before.every((one) => masters().includes(one)), NOTICE_MS)))
+  const isDamaged = scene.at(otherThan(site)).some((one) => one.services?.store.lacksRecords)
+  const limitMs = NOTICE_MS + (isDamaged ? DAMAGED_LEADER_MS : 0)
+  if (!(await scene.comes(() => before.every((one) => masters().includes(one)), limitMs)))
     oracle.violate(
       { rule: 'one-writer', text: 'a switch has failed with' },
       masters().join() || 'no master',
