@@ -2,7 +2,7 @@ import type { NodeProcess } from './node-process.ts'
 
 const isNamesrv = ({ node }: NodeProcess): boolean => node.kind === 'namesrv'
 const isProxy = ({ node }: NodeProcess): boolean => node.kind === 'proxy'
-const isMaster = ({ node }: NodeProcess): boolean =>
+export const isMaster = ({ node }: NodeProcess): boolean =>
   node.kind === 'broker' && node.brokerRole !== 'SLAVE'
 const isSlave = ({ node }: NodeProcess): boolean =>
   node.kind === 'broker' && node.brokerRole === 'SLAVE'

@@ -8,7 +8,7 @@ import { ClusterError } from './cluster-error.ts'
 import { isAtSecondSite } from './cluster-plan.ts'
 import { clusterStatus } from './cluster-status.ts'
 import type { NodeProcess } from './node-process.ts'
-import { START_STAGES, stopNodes } from './stages.ts'
+import { isMaster, START_STAGES, stopNodes } from './stages.ts'
 
 const POLL_MS = 10
 /** How long a node with a core of its own may need to serve. Nodes that share a core get this time for each of them. */
@@ -19,6 +19,8 @@ const SERVING_LIMIT_MS = 60_000
  */
 const IN_SYNC_LIMIT_MS = 10_000
 const IN_SYNC_POLL_MS = 50
+/** The slaves start after this time even if a master does not serve yet, because it may need their copy of its log. */
+const MASTERS_ALONE_MS = 3000
 
 export interface StartOptions {
   /** Whether the nodes end when this process ends. */
@@ -38,6 +40,7 @@ export async function startNodes(
 ): Promise<NodeProcess[]> {
   const idle = processes.filter(({ pid }) => pid === null)
   const started: NodeProcess[] = []
+  let masters: Promise<unknown> = Promise.resolve()
   try {
     for (const isMeant of START_STAGES) {
       const stage = idle.filter(isMeant)
@@ -49,7 +52,10 @@ export async function startNodes(
         started.push(one)
         return serving(one, child, limitMs, options.signal)
       })
-      await Promise.all(children)
+      if (isMeant === isMaster) {
+        masters = Promise.all(children)
+        await Promise.race([masters, sleep(MASTERS_ALONE_MS, null, { ref: false })])
+      } else await Promise.all([masters, ...children])
     }
     return started
   } catch (error) {
