@@ -595,3 +595,12 @@ test('a master that needs a lost record for its start is refused while its slave
   equal(breach, null)
   match(lines.join('\n'), /a0 refuses to start: STORE_REPAIR_PENDING/)
 })
+
+describe('a master rewinds consumers that have read messages which only its standby knew of', () => {
+  history(
+    'async+standby',
+    'alone',
+    ['roll a0 back to its snapshot', 'send', 'consume', 'give a0 an empty volume'],
+    { seed: 94325, keepsMaster: false },
+  )
+})

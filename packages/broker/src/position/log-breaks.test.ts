@@ -9,3 +9,21 @@ test('the position of the first loss is kept however many losses follow', () => 
   equal(breaks.all.length, 16)
   deepEqual(breaks.all[0], { id: 25, position: 100, atMs: 25, kind: 'loss', isFork: true })
 })
+
+test("a standby's fork is adopted once, unless a loss covers it or it is at the start of the log", () => {
+  const breaks = new LogBreaks()
+  breaks.started({ position: 500, atMs: 1, kind: 'loss' }, null, true)
+  const positions = (): number[] => breaks.all.map(({ position }) => position)
+  breaks.adoptForks(
+    [
+      [100, 2, 1],
+      [300, 3, 0],
+      [500, 4, 1],
+    ],
+    100,
+  )
+  deepEqual(positions(), [500])
+  for (const _ of [1, 2]) breaks.adoptForks([[400, 5, 1]], 100)
+  deepEqual(positions(), [400, 400])
+  equal(breaks.current, breaks.all[1])
+})

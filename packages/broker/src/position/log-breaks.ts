@@ -109,6 +109,21 @@ export class LogBreaks implements PersistedTable {
     }
   }
 
+  /**
+   * Records the forks at which a standby has given up messages, unless a loss here covers them. Consumers may have read
+   * those messages from an earlier master, whose store had the only record of that loss.
+   */
+  adoptForks(losses: readonly HaLoss[], logStart: number): void {
+    const isCovered = (position: number): boolean =>
+      this.all.some((one) => one.kind === 'loss' && one.position <= position)
+    const forks = losses.filter(([position, , isFork]) => isFork === 1 && !isCovered(position))
+    const last = this.all.at(-1)
+    // A standby that has given up its whole log says nothing about where the logs differed.
+    this.adopt(forks, logStart + 1)
+    // A fork supersedes the break of this start.
+    if (this.all.at(-1) !== last && this.current !== null) this.current = this.all.at(-1)!
+  }
+
   started(start: Omit<LogBreak, 'id'>, lockId: string | null, isMaster: boolean): void {
     const kind = this.lockId !== null && this.lockId !== lockId ? 'loss' : start.kind
     const next = { ...start, kind, id: (this.all.at(-1)?.id ?? 0) + 1 }

@@ -18,7 +18,7 @@ interface HaMasterDeps extends HaDeps {
    * A slave of Apogee begins to follow. Not called for Apache's slaves, whose brokerId is not known. With a promise, which
    * must not reject, the slave counts as in sync only once that is fulfilled.
    */
-  onFollows?(brokerId: number, logEnd: number): void | Promise<void>
+  onFollows?(brokerId: number, logEnd: number, store: Peer['store']): void | Promise<void>
 }
 
 /**
@@ -211,7 +211,7 @@ export class HaMaster {
       { event: 'ha_peer_follows', ...fields },
       'A slave connected and is replicating the commit log',
     )
-    const saving = brokerId === null ? undefined : this.deps.onFollows?.(brokerId, sent)
+    const saving = brokerId === null ? undefined : this.deps.onFollows?.(brokerId, sent, peer.store)
     if (saving === undefined) this.core.saved(peer)
     else void saving.then(() => this.saved(peer))
   }

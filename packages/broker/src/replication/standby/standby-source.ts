@@ -134,7 +134,7 @@ export class StandbySource {
   }
 
   private begin(): NonNullable<StandbySource['session']> {
-    const { advertised, config, env, store, trust } = this.deps
+    const { advertised, config, env, ha, logBreaks, store, trust } = this.deps
     const { term } = this
     const log = new ConfirmedLog(store, env.clock, () => this.isMasterIn(term))
     const options = { ...haMasterOptions(config.values), trust, inSyncReplicas: 1, isStandby: true }
@@ -147,6 +147,10 @@ export class StandbySource {
       conflicts: {
         onVerdict: () => Promise.resolve(uncountedPart(log.minOffset, log.written)),
         recoversTailFrom: () => false,
+      },
+      // A Raft group keeps its breaks in its log.
+      onFollows: (_brokerId, _logEnd, standby) => {
+        if (ha.raft === null) logBreaks.adoptForks(standby?.losses ?? [], store.minPhysicalOffset)
       },
     })
     return { master, log, term }
