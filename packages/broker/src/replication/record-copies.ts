@@ -40,7 +40,7 @@ const NO_COPY: Answer = {
   body: Buffer.alloc(0),
 }
 
-/** The response of a broker whose log ends before a range. Without the offset, the store could take the range for padding. */
+/** The response of a broker whose log ends before a range. Without the offset, the range could pass for padding. */
 function noCopyBelow(copyFrom: number): Answer {
   const fields = encodeHeader(CopyRangeResponseHeader, { copyFrom })
   return { code: ResponseCode.SUCCESS, remark: '', fields, body: Buffer.alloc(0) }

@@ -3,7 +3,7 @@ import type { Clock } from '@apogee/env'
 /** The saved ages by the first offset of each file, relative to the root of the store. */
 export const AGES_FILE = 'config/fileAges.json'
 
-/** Returns the first offset of the oldest file in saved ages, or null if they list none. Throws the errors of JSON.parse. */
+/** Returns the start of the oldest file in saved ages, or null if they list none. Throws the errors of JSON.parse. */
 export function oldestFileIn(saved: string): number | null {
   const starts = Object.keys(JSON.parse(saved) as object).map(Number)
   const oldest = starts.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)

@@ -1,0 +1,79 @@
+// Sampled histories in which a repair of the log or of a queue has failed. See scripts.test.ts.
+import { equal, match } from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { runPlan } from './run.ts'
+import { history } from './script.ts'
+
+describe('a range that both logs lack is no divergence after a backup has made it a hole on the master', () => {
+  history('async', 'filled', ['empty the test cluster', 'back up', 'restart a0'], { seed: 76240 })
+})
+
+describe('the rebuild of a damaged queue finds records that were repaired meanwhile', () => {
+  history(
+    'sync',
+    'aged',
+    ['promote a1', 'put back the older commitlog of a1', 'put back the older consumequeue of a1'],
+    { seed: 85614, keepsMaster: false },
+  )
+})
+
+describe("a repair does not overwrite intact messages with a diverged slave's records", () => {
+  history(
+    'sync',
+    'alone',
+    [
+      'restore the backup on a0',
+      'recreate the topic',
+      'put back the older commitlog of a0',
+      'send',
+    ],
+    { seed: 85926, keepsMaster: false },
+  )
+})
+
+describe('a rebuild keeps the later messages of a queue that was recreated in a damaged range', () => {
+  history(
+    'raft',
+    'unmounted',
+    [
+      'kill a1',
+      'restart a0, and consume while reads of its consumequeue are slow',
+      'recreate the topic',
+      'send',
+      'send',
+    ],
+    { seed: 1001384, keepsMaster: false },
+  )
+})
+
+describe('a repaired message is reported if a returned file has a message at its queue offset', () => {
+  history(
+    'single+standby',
+    'unmounted',
+    ['stop b0', 'delete checkpoint of a0', 'send', 'start site b'],
+    { seed: 1000897, keepsMaster: false },
+  )
+})
+
+describe('a leader does not take lost messages for padding because its follower ends before them', () => {
+  history(
+    'witness',
+    'degraded',
+    [
+      'send',
+      'delete the middle log file of a0',
+      'kill the next start of a1 after save 17',
+      'kill a0',
+    ],
+    { seed: 90610 },
+  )
+})
+
+test('a master that needs a lost record for its start is refused while its slave is down', async () => {
+  const steps = ['stop all', 'delete commitlog of a0', 'delete consumequeue of a0', 'start a0']
+  const lines: string[] = []
+  const plan = { seed: 1, keepsMaster: true, layout: 'async', from: 'aged', steps } as const
+  const { breach } = await runPlan(plan, (line) => lines.push(line))
+  equal(breach, null)
+  match(lines.join('\n'), /a0 refuses to start: STORE_REPAIR_PENDING/)
+})
