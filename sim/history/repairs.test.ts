@@ -77,3 +77,12 @@ test('a master that needs a lost record for its start is refused while its slave
   equal(breach, null)
   match(lines.join('\n'), /a0 refuses to start: STORE_REPAIR_PENDING/)
 })
+
+describe('a damaged offset table is not repaired with the older offsets of a slave that was down', () => {
+  history(
+    'sync',
+    'aged',
+    ['stop a1', 'consume', 'stop a0', 'zero config/consumerOffset.json of a0'],
+    { seed: 98118, keepsMaster: false },
+  )
+})

@@ -55,6 +55,8 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
           conflicts.agreed(brokerId)
           return saveFollower(brokerId, logEnd, deps)
         },
+        // Commits rarely change the version, and a repair must tell that later saves are newer than that slave's table.
+        onLeaves: () => deps.offsets.dataVersion.next(),
       },
     )
     return { master, slave: null, raft: null, conflicts, changed: () => {} }

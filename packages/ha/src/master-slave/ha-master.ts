@@ -19,6 +19,8 @@ interface HaMasterDeps extends HaDeps {
    * must not reject, the slave counts as in sync only once that is fulfilled.
    */
   onFollows?(brokerId: number, logEnd: number, store: Peer['store']): void | Promise<void>
+  /** A slave that was following has closed its connection. */
+  onLeaves?(): void
 }
 
 /**
@@ -180,6 +182,7 @@ export class HaMaster {
       closed: (error) => {
         this.sockets.delete(socket)
         if (peer.isKnown) this.logClosed(peer, error)
+        if (peer.phase === 'following' && !this.stopped) this.deps.onLeaves?.()
         connection.forgetPeer()
         if (!this.stopped) closed?.(error)
       },
