@@ -115,8 +115,10 @@ export class Oracle {
       const [own, masters] = [replica, master].map((one) => this.inLog(one))
       // A replica with a full disk cannot repair its first files. That is a violation only for unconsumed messages.
       const isNeeded = (name: string): boolean => !replica.hadFullDisk || !consumed.has(name)
+      // The master can still have the waiting record of a delayed message whose delivered copy was destroyed.
+      const isKept = (name: string): boolean => masters!.has(name) && !this.destroyed.has(name)
       const lacking = protectedMessages.filter(
-        ({ name }) => masters!.has(name) && !own!.has(name) && isNeeded(name),
+        ({ name }) => isKept(name) && !own!.has(name) && isNeeded(name),
       )
       const logStart = replica.services?.store.minPhysicalOffset ?? 0
       const older = new Set(
