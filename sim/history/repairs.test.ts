@@ -86,3 +86,17 @@ describe('a damaged offset table is not repaired with the older offsets of a sla
     { seed: 98118, keepsMaster: false },
   )
 })
+
+describe('a master that repeats a deletion at its start waits for the rebuild of a queue', () => {
+  history(
+    'single+standby',
+    'aged',
+    [
+      'stop b0',
+      'put back the older consumequeue of a0',
+      'delete commitlog of a0',
+      'put back the older config of a0',
+    ],
+    { seed: 99577 },
+  )
+})

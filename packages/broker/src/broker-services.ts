@@ -34,7 +34,7 @@ import { PositionGuard } from './position/position-guard.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
 import type { LogUsers } from './replication/log-users.ts'
 import type { MasterServices } from './replication/master-services.ts'
-import { unlessRepairStalls } from './replication/repair-before-serving.ts'
+import { afterQueueRebuilds, unlessRepairStalls } from './replication/repair-before-serving.ts'
 import type { Shortening } from './replication/shortening/plan-shortening.ts'
 import { pruneDivergedTails } from './replication/shortening/saved-parts.ts'
 import type { SlaveService } from './replication/slave/slave-service.ts'
@@ -245,7 +245,8 @@ async function groupChangeServices(
   }
   const groupChanges = new GroupChanges({ ...base, clock: env.clock, log, fenceLog, pop })
   const { brokerRole, enableDLegerCommitLog } = base.config.values
-  if (brokerRole !== 'SLAVE' && !enableDLegerCommitLog) await groupChanges.repeatTopicDeletions()
+  if (brokerRole !== 'SLAVE' && !enableDLegerCommitLog)
+    await afterQueueRebuilds(() => groupChanges.repeatTopicDeletions(), { clock: env.clock, store })
   return { fenceLog, groupChanges }
 }
 

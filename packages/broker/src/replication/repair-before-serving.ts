@@ -1,5 +1,5 @@
 import { ApogeeError, type Logger } from '@apogee/base'
-import { type Clock, sleep, within } from '@apogee/env'
+import { type Clock, type DiskError, sleep, within } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
 import type { RecordCopies } from './record-copies.ts'
 
@@ -68,6 +68,30 @@ export async function unlessRepairStalls<T>(
     if (repaired >= 0 && repaired === stalledAt)
       throw pendingError(store, 'the start must read a damaged record')
     stalledAt = repaired
+  }
+}
+
+/**
+ * Runs a step of the start again while a consume queue that it reads is being rebuilt. Rejects with STORE_REPAIR_PENDING
+ * after READ_WAIT_MS without any repair.
+ */
+export async function afterQueueRebuilds(
+  step: () => Promise<void>,
+  { clock, store }: Pick<RepairBeforeServingDeps, 'clock' | 'store'>,
+): Promise<void> {
+  let { repairedBytes } = store.replication
+  let progressMs = clock.monotonicMs()
+  for (;;) {
+    try {
+      return await step()
+    } catch (error) {
+      if ((error as DiskError).code !== 'EAGAIN') throw error
+    }
+    if (store.replication.repairedBytes !== repairedBytes) progressMs = clock.monotonicMs()
+    repairedBytes = store.replication.repairedBytes
+    if (clock.monotonicMs() - progressMs >= READ_WAIT_MS)
+      throw pendingError(store, 'the start must read a damaged consume queue')
+    await sleep(clock, POLL_MS)
   }
 }
 
