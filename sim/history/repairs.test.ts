@@ -100,3 +100,12 @@ describe('a master that repeats a deletion at its start waits for the rebuild of
     { seed: 99577 },
   )
 })
+
+describe('the messages of a recreated topic are resent if the leader has lost the record of its deletion', () => {
+  history(
+    'witness',
+    'degraded',
+    ['restore the backup on a1', 'stop a2', 'delete commitlog of a0'],
+    { seed: 100126, keepsMaster: false },
+  )
+})

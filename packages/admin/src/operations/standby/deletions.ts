@@ -86,8 +86,11 @@ export class Deletions {
     if (end < forkAt) return false
     // A saved range can begin with records that both logs have.
     const own = this.saved.get(topic)
-    if (own !== undefined && own.offset <= end && end <= own.end)
-      return (await this.primaryRecordAt(own.offset))?.storeMs !== own.storeMs
+    if (own !== undefined && own.offset <= end && end <= own.end) {
+      // If the primary has lost its record, the equal position shows that it is the same deletion.
+      const theirs = await this.primaryRecordAt(own.offset)
+      return theirs !== null && theirs.storeMs !== own.storeMs
+    }
     // A deletion in an empty log writes no record and is forgotten at a restart, so it happened after the switch.
     if (end > forkAt || end === 0) return true
     // A Raft group stores the end of the deleting record, and other brokers its start.
