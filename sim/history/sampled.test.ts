@@ -530,3 +530,12 @@ describe('a master rewinds consumers that have read messages which only its stan
     { seed: 94325, keepsMaster: false },
   )
 })
+
+describe('a Raft member serves a topic again whose deletion it has given up with an accepted loss', () => {
+  history(
+    'witness',
+    'filled',
+    ['stop a0', 'recreate the topic', 'stop a1', 'start a0', 'follow the advice'],
+    { seed: 101134 },
+  )
+})

@@ -80,7 +80,10 @@ export function planShortening(shortening: Shortening, facts: LogFacts): Shorten
   const at = Math.max(shortening.at, start)
   // A topic that only this side has deleted has also lost its queues of the common part.
   const isWhole =
-    role === 'member' ? cause === 'chosen' : at === start || facts.lastDeletionAt >= at
+    role === 'member'
+      ? // A Raft group records the end of the deleting record, and applies only committed deletions.
+        cause === 'chosen' || (cause === 'diverged' && facts.lastDeletionAt > at)
+      : at === start || facts.lastDeletionAt >= at
   if (!isWhole && (cause === 'uncommitted' || cause === 'control'))
     return { ...none, end: at, savedFrom: at }
   return {
