@@ -73,6 +73,18 @@ const CASES: [title: string, shortening: Shortening, facts: Partial<LogFacts>, p
     MEMBER,
     'discard, save 300, kept',
   ],
+  [
+    'a member that has applied a deletion in the diverged part',
+    { cause: 'diverged', at: 300 },
+    { ...MEMBER, lastDeletionAt: 400 },
+    'discard, save 300, kept',
+  ],
+  [
+    'a member whose last deletion ends at the divergence',
+    { cause: 'diverged', at: 300 },
+    { ...MEMBER, lastDeletionAt: 300 },
+    'end 300, save 300, kept',
+  ],
   ['uncommitted records', { cause: 'uncommitted', at: 100 }, MEMBER, 'end 100, save 100'],
   ['control records', { cause: 'control', at: 300 }, {}, 'end 300, save 300'],
   [
