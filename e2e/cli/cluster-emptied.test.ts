@@ -16,7 +16,7 @@ async function send(nameservers: string, topic: string): Promise<number> {
 test('a pair whose logs were deleted starts again', async (t) => {
   ownContexts(t)
   const { dir, run } = clusterFolder(t)
-  const topology = ['--mode', 'sync-replica', '--base-port', await basePort()]
+  const topology = ['--mode', 'sync-replica', '--masters', '1', '--base-port', await basePort()]
   const nameservers = String(bannerOf(await run('start', ...topology, '--detach'))['namesrv'])
   {
     await using admin = await connectAdmin({ nameservers })
