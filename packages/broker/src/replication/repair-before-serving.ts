@@ -37,17 +37,11 @@ export async function repairBeforeServing(
   )
   copies.serve(store)
   const { replication } = store
-  let { repairedBytes } = replication
-  let progressMs = clock.monotonicMs()
-  while (replication.awaitsRepair?.(0, replication.appended) === true) {
-    if (replication.repairedBytes !== repairedBytes) {
-      repairedBytes = replication.repairedBytes
-      progressMs = clock.monotonicMs()
-    }
-    if (clock.monotonicMs() - progressMs >= waitMs)
-      throw pendingError(store, `the commit log is damaged, ${CAUSES[cause]}`)
-    await sleep(clock, POLL_MS)
-  }
+  const pause = pausesForRepair(waitMs, `the commit log is damaged, ${CAUSES[cause]}`, {
+    clock,
+    store,
+  })
+  while (replication.awaitsRepair?.(0, replication.appended) === true) await pause()
 }
 
 /**
@@ -77,21 +71,35 @@ export async function unlessRepairStalls<T>(
  */
 export async function afterQueueRebuilds(
   step: () => Promise<void>,
-  { clock, store }: Pick<RepairBeforeServingDeps, 'clock' | 'store'>,
+  deps: Pick<RepairBeforeServingDeps, 'clock' | 'store'>,
 ): Promise<void> {
-  let { repairedBytes } = store.replication
-  let progressMs = clock.monotonicMs()
+  const pause = pausesForRepair(READ_WAIT_MS, 'the start must read a damaged consume queue', deps)
   for (;;) {
     try {
       return await step()
     } catch (error) {
       if ((error as DiskError).code !== 'EAGAIN') throw error
     }
-    if (store.replication.repairedBytes !== repairedBytes) progressMs = clock.monotonicMs()
-    repairedBytes = store.replication.repairedBytes
-    if (clock.monotonicMs() - progressMs >= READ_WAIT_MS)
-      throw pendingError(store, 'the start must read a damaged consume queue')
-    await sleep(clock, POLL_MS)
+    await pause()
+  }
+}
+
+/** Returns the pause of a polling loop. It rejects with STORE_REPAIR_PENDING after `waitMs` without any repair. */
+function pausesForRepair(
+  waitMs: number,
+  reason: string,
+  { clock, store }: Pick<RepairBeforeServingDeps, 'clock' | 'store'>,
+): () => Promise<void> {
+  const { replication } = store
+  let { repairedBytes } = replication
+  let progressMs = clock.monotonicMs()
+  return () => {
+    if (replication.repairedBytes !== repairedBytes) {
+      repairedBytes = replication.repairedBytes
+      progressMs = clock.monotonicMs()
+    }
+    const isStalled = clock.monotonicMs() - progressMs >= waitMs
+    return isStalled ? Promise.reject(pendingError(store, reason)) : sleep(clock, POLL_MS)
   }
 }
 
