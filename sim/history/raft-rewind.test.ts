@@ -1,6 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
-import { test } from 'node:test'
+import { describe, test } from 'node:test'
 import { runPlan } from './run.ts'
+import { history } from './script.ts'
 
 /** Both data members give a range up, and consumers skip it. The unmounted volume of a1 still has it. */
 const SKIPPED = [
@@ -47,4 +48,9 @@ test('every member fetches the oldest files when they return on one of them', as
   })
   equal(breach, null)
   deepEqual([...repaired].sort(), ['a0', 'a1', 'a2'])
+})
+
+describe('running consumers are rewound when a whole Raft group is restored from volume snapshots', () => {
+  const restores = ['a0', 'a1', 'a2'].map((name) => `roll ${name} back to its snapshot`)
+  history('raft', 'filled', ['stop all', ...restores])
 })

@@ -23,6 +23,8 @@ export interface LogBreak {
   readonly isRestore?: true
   /** Set for a resolved divergence, and when skipped messages return. An offset beyond `position` then proves nothing. */
   readonly isFork?: true
+  /** Set for the first term of a Raft group after all of its members may have restarted. */
+  readonly isGroupStart?: true
 }
 
 /** The reading of one queue by one group. */
@@ -62,6 +64,14 @@ export class LogBreaks implements PersistedTable {
   /** Records a loss while the broker runs. */
   addLoss(position: number, atMs: number): void {
     this.started({ position, atMs, kind: 'loss' }, this.lockId, false)
+    this.onChange()
+  }
+
+  /** Records the start of a Raft group. As with a single master, only the latest start is kept. */
+  addGroupStart(position: number, atMs: number): void {
+    const id = (this.all.at(-1)?.id ?? 0) + 1
+    const start = { id, position, atMs, kind: 'unknown', isGroupStart: true } as const
+    this.all = bounded([...this.all.filter(({ isGroupStart }) => isGroupStart !== true), start])
     this.onChange()
   }
 
@@ -225,8 +235,8 @@ export class LogBreaks implements PersistedTable {
   }
 }
 
-function isStored({ kind, position }: LogBreak): boolean {
-  return kind === 'loss' || position === 0
+function isStored({ isGroupStart, kind, position }: LogBreak): boolean {
+  return kind === 'loss' || position === 0 || isGroupStart === true
 }
 
 /** Merges the two oldest breaks if there are too many, so that a reader from before both is still rewound far enough. */

@@ -182,7 +182,7 @@ export class PositionGuard {
     const last = logBreaks.all.at(-1)
     if (last === undefined && deleted.endOf(topic) === undefined) return true
     const reader = logBreaks.readers.get(topic, group)?.get(queueId)
-    // A Raft group has no break for its start, so `mayBeFromStaleSlave` needs a way in.
+    // A Raft group has no break for its first start, so `mayBeFromStaleSlave` needs a way in.
     if (last === undefined) return offset <= (reader?.to ?? -1) || !role.isElected
     return reader?.passed === last.id && offset <= reader.to && !this.isByHost(group)
   }
@@ -386,6 +386,8 @@ export class PositionGuard {
   private applies(one: LogBreak, position: Position, committed: number): boolean {
     const { consumers, logBreaks, role, store } = this.deps
     const { group, request } = position
+    if (one.isGroupStart === true)
+      return this.isPush(position) || (isLite(request) && request.subVersion < one.atMs)
     // Tail recovery has compared the log with those of the slaves. But an empty master may have started without them, and
     // the slaves of a master that was restored from a snapshot may have been restored too.
     const isSuspect = one.position === 0 || (one === logBreaks.current && this.isPush(position))

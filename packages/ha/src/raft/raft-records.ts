@@ -104,14 +104,16 @@ export class RaftRecords {
     leader: NodeId,
     nowMs: number,
     wallMs: number,
-    hasAcceptedLoss: boolean,
+    { hasAcceptedLoss, isFirstLeader }: { hasAcceptedLoss: boolean; isFirstLeader: boolean },
   ): void {
     const { core, raftLog } = this.deps
     // The commit of this record ends the members' doubt, so a later leader could not tell that there was a loss.
     // A leader that lacks records may not know their queue offsets, and then uses them again.
     const hasLoss = hasAcceptedLoss || mayLackCommits(core) || raftLog.lacksRecords
     const loss = hasLoss ? { lossAtMs: wallMs } : {}
-    const about = JSON.stringify({ term, leader, voters: core.members.voters, ...loss })
+    // The whole group may have restarted, and its stores may be older snapshots of their volumes.
+    const start = isFirstLeader && core.terms.length > 0 ? { startAtMs: wallMs } : {}
+    const about = JSON.stringify({ term, leader, voters: core.members.voters, ...loss, ...start })
     if (raftLog.append(Buffer.from(`term\n${about}`))) return
     core.setFit(false, nowMs, 'the commit log of this member is not writable')
   }

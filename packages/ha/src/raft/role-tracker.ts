@@ -34,6 +34,8 @@ export class RoleTracker {
   private role: RaftRole = 'follower'
   private term = 0
   private lastLeader: NodeId | null = null
+  /** Whether another node has led the group since this node started, or this node has led it with a commit. */
+  private hasSeenLeader = false
   /** End of what this node has written as the leader, and may have sent to others. */
   private ledEnd = -1
   /** The write whose time to commit is being measured. */
@@ -62,6 +64,7 @@ export class RoleTracker {
       this.leaderChanges++
     }
     if (leader !== null) {
+      this.hasSeenLeader ||= leader !== id
       peers.ledBy(leader)
       admission.ledBy(leader)
     }
@@ -85,7 +88,8 @@ export class RoleTracker {
     assert(this.role === 'leader' && term === this.term, 'a term begins without its leader', term)
     assert(!this.isLeading, 'a leader serves before its term has begun', term)
     this.ledEnd = raftLog.replication.appended
-    records.appendTerm(term, id, nowMs, wallMs, hasAcceptedLoss)
+    const isFirstLeader = !this.hasSeenLeader
+    records.appendTerm(term, id, nowMs, wallMs, { hasAcceptedLoss, isFirstLeader })
   }
 
   /** On the leader: tells the core what has been written since the last call. */
@@ -107,6 +111,7 @@ export class RoleTracker {
   committed(commit: number, nowMs: number): void {
     const { measured } = this
     this.committedMs = nowMs
+    this.hasSeenLeader ||= this.role === 'leader'
     if (measured === null || commit < measured.end) return
     this.measured = null
     this.deps.committedIn(nowMs - measured.atMs)

@@ -71,13 +71,13 @@ test('a majority loss is recorded once, although the new leader crashes at its f
   await stores.join(...stores.nodes)
   await stores.leader()
   await stores.untilSame()
-  for (const { services } of stores.nodes) equal(services.logBreaks.all.length, 1)
+  for (const { services } of stores.nodes) equal(services.logBreaks.losses.length, 1)
 })
 
-test('the loss of one disk records no log break', async () => {
+test('the loss of one disk records no loss', async () => {
   const stores = await Stores.withMessages(4, 3, 'a')
   stores.end()
   stores.nodes[0]!.simHost.replaceDisk()
   await stores.join(...stores.nodes)
-  deepEqual((await stores.leader()).services.logBreaks.all, [])
+  deepEqual((await stores.leader()).services.logBreaks.losses, [])
 })

@@ -10,10 +10,18 @@ import {
   recordsOf,
 } from './control-log.ts'
 
+interface TermRecord {
+  readonly lossAtMs?: number
+  readonly startAtMs?: number
+}
+
+const isLoss = ({ kind }: LogBreak): boolean => kind === 'loss'
+
 /**
  * Replicates the log breaks of a Raft group, so that every member can check positions: see PositionGuard.
  *
- *     term             from the Raft node; with `lossAtMs`, committed messages may be lost, and the record is a break
+ *     term             from the Raft node; a break if it has `lossAtMs` (committed messages may be lost) or
+ *                      `startAtMs` (the whole group may have restarted)
  *     breaks           the leader's breaks, in the form of logBreaks.json
  *     breaks-passed    readers that were at a valid position after a break, and that the next leader must not rewind
  */
@@ -34,21 +42,24 @@ export function raftBreaks(
   return {
     kinds: {
       term: forAll(({ end, json }) => {
-        const { lossAtMs } = JSON.parse(json.toString()) as { lossAtMs?: number }
-        if (lossAtMs === undefined || !isCurrent(end)) return
+        const { lossAtMs, startAtMs } = JSON.parse(json.toString()) as TermRecord
+        const atMs = lossAtMs ?? startAtMs
+        if (atMs === undefined || !isCurrent(end)) return
         lowerLostOffsets(deps, [...slaveOffsets.all()], end)
-        breaks.addLoss(end, lossAtMs)
+        if (lossAtMs === undefined) breaks.addGroupStart(end, atMs)
+        else breaks.addLoss(end, atMs)
       }),
       breaks: {
         apply: ({ end, json }) => {
           if (!isCurrent(end)) return
           const all = JSON.parse(json.toString()) as LogBreak[]
-          const last = all.at(-1)
+          const losses = all.filter(isLoss)
+          const last = losses.at(-1)
           // The offsets of the leader's snapshot follow this record, and raise those that are lowered too far.
-          if (last !== undefined && last.atMs !== breaks.all.at(-1)?.atMs)
+          if (last !== undefined && last.atMs !== breaks.all.findLast(isLoss)?.atMs)
             lowerLostOffsets(deps, [...slaveOffsets.all()], last.position)
           // Otherwise this member would repeat the leader's rewind when it leads.
-          for (const { atMs, position } of all)
+          for (const { atMs, position } of losses)
             if (!breaks.all.some((known) => known.atMs === atMs))
               missingLog.rewoundTo(position, deps.store)
           breaks.replace(all)
@@ -64,9 +75,9 @@ export function raftBreaks(
     },
     *snapshot() {
       unwritten.length = 0
-      const losses = breaks.all.filter(({ kind }) => kind === 'loss')
-      log.write('breaks', JSON.stringify(losses))
-      if (losses.length > 0) yield* inBatches(breaks.readerRows(), ROWS_MAX, write)
+      const shared = breaks.all.filter((one) => isLoss(one) || one.isGroupStart === true)
+      log.write('breaks', JSON.stringify(shared))
+      if (shared.length > 0) yield* inBatches(breaks.readerRows(), ROWS_MAX, write)
     },
     flush: () => write(unwritten.splice(0)),
   }
