@@ -174,11 +174,14 @@ function prepareInRecovery(
 
 /**
  * Whether the last run had begun the queue at `queueOffset`, although the log has records before and after that offset.
- * These belong to a deleted topic of the same name, and the first records of the new queue are lost.
+ * These belong to a deleted topic of the same name, and the first records of the new queue are lost. Or they are in
+ * diverged files that have returned in front of the log that a replica has copied since.
  */
 function wasRecreatedAt(queue: ConsumeQueue, queueOffset: number): boolean {
+  const { options, savedStarts } = queue.context
   if (queueOffset >= queue.end || queueOffset <= queue.lowest()) return false
-  return queue.context.savedStarts?.startedAt(queue, queueOffset) === true
+  if (savedStarts?.startedAt(queue, queueOffset) !== true) return false
+  return queueOffset <= savedStarts.skippedRecords || options.isReplica()
 }
 
 /** Whether the last run had begun the queue at 0 after its last record so far, in a part of the log that is damaged now. */

@@ -38,9 +38,9 @@ export class SavedStarts {
     return Math.min(offset, Math.max(saved, offset - this.skippedRecords))
   }
 
-  /** Whether the queue started at `offset` in the last run, and the records before it can be in a skipped range. */
+  /** Whether the queue started at `offset` in the last run. */
   startedAt(queue: QueueName, offset: number): boolean {
-    return offset <= this.skippedRecords && this.savedOf(queue)?.start === offset
+    return this.savedOf(queue)?.start === offset
   }
 
   /** Whether the queue of the last run had its offset 0 between two log offsets, exclusive. */
