@@ -1,5 +1,5 @@
 import { RingQueue } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import type { Clock, Timer } from '@apogee/env'
 import { type BlockPlace, readBlock } from '../consume-queue/block-cache.ts'
 import { isBlockIntact, sumOfBlock } from '../consume-queue/block-check.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -27,6 +27,8 @@ export interface QueueRepairsDeps extends Omit<BlockSources, 'scan' | 'isStopped
   isDamaged: (offset: number) => boolean
   /** Asks the replicas for a damaged log range. Resolves to false while one of them may still provide it. */
   repairLog: (from: number, to: number) => Promise<boolean>
+  /** Whether a replica may still provide a damaged log range. */
+  isLogPending: (from: number, to: number) => boolean
 }
 
 interface Job {
@@ -41,6 +43,8 @@ export class QueueRepairs {
   private readonly deps: QueueRepairsDeps
   private readonly pending = new Map<string, Promise<boolean>>()
   private readonly waiting = new RingQueue<Job>()
+  /** The blocks whose rebuild waits for a repair of the log, at most WAITING_MAX. */
+  private readonly deferred = new Map<string, Timer>()
   private running = 0
   private isStopped = false
 
@@ -53,7 +57,7 @@ export class QueueRepairs {
    * Resolves to whether the block was rewritten; never rejects.
    */
   repair(queue: ConsumeQueue, start: number, isSuspect = false): Promise<boolean> {
-    const key = `${queue.serial}/${start}`
+    const key = keyOf(queue, start)
     const known = this.pending.get(key)
     if (known !== undefined) return known
     if (this.isStopped || this.waiting.size >= WAITING_MAX) return Promise.resolve(false)
@@ -78,6 +82,7 @@ export class QueueRepairs {
 
   async stop(): Promise<void> {
     this.isStopped = true
+    for (const timer of this.deferred.values()) timer.cancel()
     await Promise.all(this.pending.values())
   }
 
@@ -106,7 +111,8 @@ export class QueueRepairs {
   }
 
   /** Resolves to null when the rebuild must be repeated. */
-  private async rebuild({ isSuspect, queue, start }: Job, scan: LogScan): Promise<boolean | null> {
+  private async rebuild(job: Job, scan: LogScan): Promise<boolean | null> {
+    const { isSuspect, queue, start } = job
     const { context } = queue
     const isGone = (): boolean =>
       this.isStopped || queue.deleted || start < queue.lowest() || start >= queue.written
@@ -125,7 +131,9 @@ export class QueueRepairs {
     await block.run()
     if (block.damagedLog.length > 0 && !isGone()) {
       for (const [from, to] of block.damagedLog) {
-        if (!(await this.deps.repairLog(from, to))) return null
+        if (await this.deps.repairLog(from, to)) continue
+        this.repeatAfterLog(job, from, to)
+        return null
       }
       block = new BlockRebuild(queue, place, old, sources)
       await block.run()
@@ -136,6 +144,19 @@ export class QueueRepairs {
     replaceBlock(queue, place, block.bytes)
     if (hasRecords || block.hasChanged) this.reportRepair(queue, place)
     return true
+  }
+
+  /** Repeats a rebuild once a log range is repaired or lost, because no reader may ask for the block again. */
+  private repeatAfterLog(job: Job, from: number, to: number): void {
+    const { deferred, deps } = this
+    const key = keyOf(job.queue, job.start)
+    if (this.isStopped || deferred.has(key) || deferred.size >= WAITING_MAX) return
+    const check = (): void => {
+      deferred.delete(key)
+      if (deps.isLogPending(from, to) || this.pending.has(key)) this.repeatAfterLog(job, from, to)
+      else void this.repair(job.queue, job.start, job.isSuspect)
+    }
+    deferred.set(key, deps.clock.after(RETRY_MS, check))
   }
 
   private report({ queueId, topic }: ConsumeQueue, place: BlockPlace): void {
@@ -162,6 +183,10 @@ export class QueueRepairs {
       'Damaged entries of a consume queue were rebuilt from the commit log',
     )
   }
+}
+
+function keyOf({ serial }: ConsumeQueue, start: number): string {
+  return `${serial}/${start}`
 }
 
 function damageOf({ path, start, units }: BlockPlace): Damage {

@@ -32,7 +32,8 @@ export function wireIntegrity(
   }
   const awaitsLog = (below: number): boolean => repairs.isOpen && repairs.awaitRepair(0, below)
   const isDamaged = (offset: number): boolean => repairs.overlaps(offset, offset + 1)
-  const ofLog = { awaitsLog, isDamaged, repairLog }
+  const isLogPending = (from: number, to: number): boolean => repairs.isPending(from, to)
+  const ofLog = { awaitsLog, isDamaged, isLogPending, repairLog }
   const queueRepairs = new QueueRepairs({ ...common, ...ofLog, logEnd: end, newScan })
   queues.repairWith(queueRepairs)
   const audit = new UnitAudit(common)
