@@ -109,3 +109,38 @@ describe('the messages of a recreated topic are resent if the leader has lost th
     { seed: 100126, keepsMaster: false },
   )
 })
+
+describe('the rebuild of a queue is repeated when the log range that it has waited for is lost', () => {
+  history(
+    'single+standby',
+    'filled',
+    [
+      'kill b0',
+      'expire',
+      'send',
+      'put back the older consumequeue of a0',
+      'delete commitlog of a0',
+    ],
+    { seed: 103573 },
+  )
+})
+
+describe('diverged files that return on a reseeded standby do not hide its later messages', () => {
+  history(
+    'witness+standby',
+    'after a disaster',
+    ['unmount the log of a1', 'shorten the retention of the master', 'start a1'],
+    { seed: 101831 },
+  )
+})
+
+describe('a first log file is repaired after it was deleted with a checkpoint and the lock file', () => {
+  const deletions = ['the first log file', 'apogee.checkpoint', 'lock']
+  history('single+standby', 'filled', [
+    'stop a0',
+    ...deletions.map((what) => `delete ${what} of a0`),
+    'start a0',
+    'consume',
+    'switch to b',
+  ])
+})

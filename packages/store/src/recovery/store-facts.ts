@@ -50,10 +50,12 @@ export function readStoreFacts(disk: Disk, layout: LogLayout): StoreFacts {
 
 function formerStartOf(disk: Disk, root: string, fileSize: number): number | null {
   // A discarded log takes all of these files with it, and Apache's retention does not update the ages.
-  const isSameLog = ['apogee.checkpoint', 'checkpoint', SUMS_FILE].some((name) =>
-    disk.exists(`${root}/${name}`),
-  )
-  if (!isSameLog || !isLockMarked(disk, root)) return null
+  const exists = (name: string): boolean => disk.exists(`${root}/${name}`)
+  const checkpoints = ['apogee.checkpoint', 'checkpoint']
+  if (![...checkpoints, SUMS_FILE].some(exists)) return null
+  // If the lock file was deleted, two checkpoints that do not match are the only sign that Apache's broker has run.
+  const mayBeApache = hasApacheRun(disk, root) || checkpoints.every(exists)
+  if (mayBeApache && !isLockMarked(disk, root)) return null
   const saved = readIfPossible(disk, `${root}/${AGES_FILE}`, { readOnly: true })
   try {
     const start = oldestFileIn(saved?.toString() ?? '{}')
