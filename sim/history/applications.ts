@@ -10,11 +10,14 @@ import {
 import { PullSysFlag, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
 import { requestOf } from '../combinations/link.ts'
+import { isGroup } from './layouts.ts'
 import { TOPICS } from './ledger.ts'
 import type { Scene } from './scene.ts'
 import type { Server } from './server.ts'
 
 const TIMEOUT_MS = 4000
+/** A slave's attempt to reach a machine that is down ends after 3 s, and the next one follows a second later. */
+const RECONNECT_MS = 4500
 const PULLS_MAX = 40
 const LARGE_BYTES = 15_000
 const { PULL_NOT_FOUND, SLAVE_NOT_AVAILABLE, SUCCESS } = ResponseCode
@@ -201,7 +204,9 @@ export class Consumer extends Client {
     const before = this.positions.get(key) ?? 0
     if (offset >= before || !server.isMaster) return offset
     this.rewound.push(`${key} from ${before} to ${offset}`)
-    if (this.scene.cuts.size > 0) this.scene.ledger.note('partitioned rewind')
+    const { cuts, layout, ledger, world } = this.scene
+    const isEarly = !isGroup(layout) && world.clock.monotonicMs() < server.startedMs + RECONNECT_MS
+    if (cuts.size > 0 || isEarly) ledger.note('partitioned rewind')
     return offset
   }
 }

@@ -29,7 +29,8 @@ export interface Sent {
  * - `failover`: a replica or site that may have lagged took over.
  * - `promotion`: a `failover` to the other site.
  * - `replica commit`: a consumer has committed an offset at a broker that was not the master.
- * - `partitioned rewind`: a consumer has found a lower offset than it had committed, while a link was cut.
+ * - `partitioned rewind`: a consumer has found a lower offset than it had committed, while a link was cut or before
+ *   the slaves could reconnect to a restarted master.
  * - `resent`: the operator has run `standby resend`.
  * - `skipped loss`: a broker has logged messages as lost, so its consumers no longer wait for them.
  * - `reused offset`: `doctor` has reported a message as lost whose queue offset belongs to another one.

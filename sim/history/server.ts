@@ -30,12 +30,16 @@ export class Server extends BrokerProcess {
   savesBeforeCrash = 0
   /** The number of saves after which the server was last killed during a start. */
   crashedAfter = 0
+  /** The monotonic time of the last start. */
+  startedMs = 0
+  private readonly nowMs: () => number
   private readonly log: (text: string) => void
   private locks = 0
 
   constructor(machine: Machine, node: BrokerNode, clock: Clock, trace: Trace) {
     super(machine.name, node, { clock, isDamagedByCuts: false, trace })
     this.site = machine.site
+    this.nowMs = () => clock.monotonicMs()
     this.log = (text) => trace.add(this.name, text)
     this.lockId = this.newLockId()
     this.onStartError = (error) => {
@@ -89,6 +93,7 @@ export class Server extends BrokerProcess {
     super.start()
     const { disk } = this.host
     if (!this.host.isRunning) return
+    if (!wasRunning) this.startedMs = this.nowMs()
     if (!wasRunning && this.savesBeforeCrash > 0) this.crashAfterSaves()
     if (!disk.exists(`${ROOT}/lock`)) this.lockId = this.newLockId()
     Object.assign(disk, { fileId: (path: string) => (disk.exists(path) ? this.lockId : null) })
