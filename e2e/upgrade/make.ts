@@ -32,7 +32,14 @@ import {
   readOn,
   readTopic,
 } from './facts.ts'
-import { keepOnlyStores, loseMajority, prepareGroup, startGroup, stopGroup } from './raft-group.ts'
+import {
+  keepOnlyStores,
+  loseMajority,
+  prepareGroup,
+  restartMembers,
+  startGroup,
+  stopGroup,
+} from './raft-group.ts'
 import {
   reserveSitePorts,
   SITES,
@@ -295,6 +302,7 @@ async function group(): Promise<void> {
   await mq.close()
   await running.waitUntilInSync()
   await loseMajority(running)
+  await restartMembers(running)
   await stopGroup(running)
   keepOnlyStores(running)
   await save('group', { messages: messages.toSorted(), unread: unread.toSorted() })

@@ -35,6 +35,14 @@ export async function loseMajority(group: Cluster): Promise<void> {
   await group.waitUntilInSync()
 }
 
+/** Restarts all members at once, so that the group records a start. */
+export async function restartMembers(group: Cluster): Promise<void> {
+  for (const node of group.nodes) await node.stop()
+  await Promise.all(group.nodes.map((node) => node.start()))
+  await group.waitForLeader('AfterRestart')
+  await group.waitUntilInSync()
+}
+
 /** Stops all processes of the group as an operator does, the master last. */
 export async function stopGroup(group: Cluster): Promise<void> {
   const leader = await group.leader()

@@ -55,6 +55,7 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   f225b92: ['operated', 'retries'],
   '46e33ef': ['unmounted'],
   '99be985': ['unmounted'],
+  '8e99dc5': ['group'],
   e187f9f: ['founding', 'repaired', 'standby', 'switched'],
 }
 
