@@ -2,6 +2,7 @@ import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { removeTree } from '@apogee/store'
 import { textsOf } from '../testing/requests.ts'
+import { afterQueueRebuilds } from './repair-before-serving.ts'
 import { ReplicaPair } from './testing/replica-pair.ts'
 import { expire, fillFiles, SMALL_FILES } from './testing/small-files.ts'
 
@@ -118,5 +119,15 @@ test('the messages before a damaged one are served while its only copy is on a s
   await slave.start()
   await cluster.until(() => master.services.store.damageReport.open.length === 0)
   deepEqual(textsOf(await pair.pull(master, 1)), ['damaged'])
+  await pair.stop()
+})
+
+test('a rebuild that stalls without a damaged log range does not advise acknowledgedLosses', async () => {
+  const pair = await new ReplicaPair(8).start()
+  const { cluster, master } = pair
+  const step = (): Promise<void> => Promise.reject(Object.assign(new Error(), { code: 'EAGAIN' }))
+  const deps = { clock: cluster.world.clock, store: master.services.store }
+  const refusal = { code: 'STORE_REPAIR_PENDING', message: /check the disk, [^=]*$/ }
+  await Promise.all([rejects(afterQueueRebuilds(step, deps), refusal), cluster.pass(20_000)])
   await pair.stop()
 })

@@ -108,8 +108,9 @@ function pendingError({ damageReport }: MessageStore, reason: string): ApogeeErr
     ({ isLost, kind }) => !isLost && (kind === 'record' || kind === 'log_file'),
   )
   const ranges = pending.map(({ from, to }) => `${from}-${to}`).join()
-  return new ApogeeError(
-    'STORE_REPAIR_PENDING',
-    `${reason}, and a replica that may have a copy does not respond: start the slaves and the standby; to start without the damaged messages, set acknowledgedLosses=${ranges}`,
-  )
+  const advice =
+    pending.length === 0
+      ? "its repair does not finish: check the disk, look for its errors in the broker's log, and start the broker again"
+      : `a replica that may have a copy does not respond: start the slaves and the standby; to start without the damaged messages, set acknowledgedLosses=${ranges}`
+  return new ApogeeError('STORE_REPAIR_PENDING', `${reason}, and ${advice}`)
 }
