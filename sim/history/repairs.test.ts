@@ -144,3 +144,11 @@ describe('a first log file is repaired after it was deleted with a checkpoint an
     'switch to b',
   ])
 })
+
+describe("a former master does not hide its divergence by repairing its log with the new master's records", () => {
+  const partition = ['send', 'stop a1', 'cut the links of a1', 'send', 'send', 'start a1']
+  const mounts = ['mount the log of a0', 'mount the log of a1']
+  history('async', 'unmounted', [...partition, 'promote a1', 'kill a1', ...mounts], {
+    seed: 1004980,
+  })
+})

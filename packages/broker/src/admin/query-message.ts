@@ -35,12 +35,14 @@ import {
   waitingRecord,
 } from '../lag/waiting-messages.ts'
 import { readMessage } from '../redelivery/read-message.ts'
+import type { ReplicaState } from '../replication/replica-state.ts'
 import { type SiteFile, sharedEndOf } from '../replication/standby/site-state.ts'
 import { realTopicOf } from '../rights/source-topics.ts'
 import { firstDenied, refusalOfStored } from '../rights/stored-rights.ts'
 
 export interface QueryMessageDeps extends WaitingMessagesDeps {
   siteFile: Pick<SiteFile, 'state'>
+  replicaState: Pick<ReplicaState, 'promotedAt'>
   config: BrokerConfig
   rehearsalHosts: RehearsalHosts | null
   role: Role
@@ -110,7 +112,10 @@ async function viewMessage(
 ): Promise<Answer> {
   const { store } = deps
   const { asWaiting, copyEnd, differentSize, isForCopy, offset } = header
-  if (copyEnd !== null) return caller.superRefusal() ?? (await copyRange(deps, offset, copyEnd))
+  if (copyEnd !== null) {
+    const sharedEnd = header.mayHaveDiverged === true ? deps.replicaState.promotedAt : copyEnd
+    return caller.superRefusal() ?? (await copyRange(deps, offset, copyEnd, sharedEnd))
+  }
   // Replicas that compare their logs send this field. It can make the broker replace a record.
   const forbidden = differentSize === null ? null : caller.superRefusal()
   if (forbidden !== null) return forbidden
@@ -137,16 +142,17 @@ async function viewMessage(
   return count ? { ...answer, fields: new Map([['duplicates', String(count)]]) } : answer
 }
 
-/** Answers a replica that repairs a range of its log. */
+/** Answers a replica that repairs a range of its log, which can differ from this one from `sharedEnd` on. */
 async function copyRange(
   { siteFile, store }: QueryMessageDeps,
   from: number,
   to: number,
+  sharedEnd: number,
 ): Promise<Answer> {
   if (from < 0 || to <= from) {
     return refuse(ResponseCode.SYSTEM_ERROR, `copyEnd ${to} must be above the offset ${from}`)
   }
-  const end = sharedEndOf(siteFile.state, to)
+  const end = sharedEndOf(siteFile.state, Math.min(to, sharedEnd))
   try {
     const piece = await store.readPiece(from, end)
     const fields = encodeHeader(CopyRangeResponseHeader, {

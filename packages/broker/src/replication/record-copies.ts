@@ -50,7 +50,7 @@ export type ViewHeader = HeaderInput<typeof ViewMessageRequestHeader>
 
 export interface RecordCopiesDeps {
   clock: Clock
-  replicaState: Pick<ReplicaState, 'holdersOf'>
+  replicaState: Pick<ReplicaState, 'holdersOf' | 'origin'>
   siteFile: Pick<SiteFile, 'state'>
   /** For requests to NameServers. */
   client: Pick<RemotingClient, 'invoke'>
@@ -109,7 +109,15 @@ export class RecordCopies {
       if (copyFrom !== null) from = Math.min(from, copyFrom + unusable)
       return false
     }
-    const request = { offset, isForCopy: true, copyEnd: Math.min(offset + size, sharedEnd) }
+    const copyEnd = Math.min(offset + size, sharedEnd)
+    // Copies of the new master's records would hide a divergence from the comparison of the logs.
+    const mayHaveDiverged = this.isSlave && this.deps.replicaState.origin !== 'copied'
+    const request = {
+      offset,
+      isForCopy: true,
+      copyEnd,
+      ...(mayHaveDiverged && { mayHaveDiverged }),
+    }
     const timeoutMs = size > LARGE_BYTES ? LARGE_TIMEOUT_MS : TIMEOUT_MS
     const { copy, silent } = await this.askAll(request, timeoutMs, isWanted)
     // Readers wait for a replica that may have a copy until it responds, or an operator acknowledges the loss.

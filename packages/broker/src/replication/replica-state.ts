@@ -52,6 +52,12 @@ export class ReplicaState {
     return this.known === null ? null : [...this.known]
   }
 
+  /** On a promoted master that no slave has followed yet: the end of its log at the promotion. Otherwise Infinity. */
+  get promotedAt(): number {
+    const end = this.known?.size === 0 ? this.absent.get(UNNAMED) : undefined
+    return end ?? Number.POSITIVE_INFINITY
+  }
+
   /** On a master: returns the brokerIds of the replicas that may have a copy of the record at `offset`. */
   holdersOf(offset: number): number[] {
     const all = new Set([

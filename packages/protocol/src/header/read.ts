@@ -82,6 +82,11 @@ export const ViewMessageRequestHeader = {
    * are intact in a row, up to about 1 MiB. Brokers that ignore the field answer with one record.
    */
   copyEnd: 'long?',
+  /**
+   * Apogee only, with `copyEnd`: the sender's log is not proven to be a copy, so it may be the former master. A promoted
+   * master then leaves out the records that it has written itself.
+   */
+  mayHaveDiverged: 'boolean?',
   /** Apogee only: a message that still waits is shown under its own topic, as QUERY_MESSAGE shows it. */
   asWaiting: 'boolean?',
 } as const
