@@ -92,6 +92,7 @@ export function openStore(
   const snapshot = new SnapshotPlace()
   const raftHooks = raftTables && {
     control: controlListenerOf(raftTables, snapshot),
+    afterHole: (to: number): void => raftTables.passedHole(to),
     controlsKept: raftTables.savedBelow,
     controlsFrom: (): number => replayFrom(store, disk),
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),

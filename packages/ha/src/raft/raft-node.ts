@@ -130,7 +130,7 @@ export class RaftNode implements NodeHost {
     const run = (input: () => void): void => this.loop.run(input)
     const parts = { clock: env.clock, core, identity: deps.identity, persistent, log, run }
     const changed = (): void => this.tablesChanged()
-    this.tables = new TableOrigin(options, { core, log, persistent, node: this, changed })
+    this.tables = new TableOrigin(options, { ...parts, node: this, changed, peers: this.others })
     const { tableDamage, wasStoppedCleanly = false } = options
     if (tableDamage !== undefined && this.tables.distrust(tableDamage)) persistent.save(core)
     this.stateGuard = new StateGuard(persistent.files, log, deps.damage)

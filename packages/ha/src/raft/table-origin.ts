@@ -21,6 +21,7 @@ interface TableOriginDeps {
   readonly log: Logger
   readonly persistent: PersistentState
   readonly node: { readonly isLeading: boolean; readonly replication: { minOffset: number } }
+  readonly peers: { announce(isForced: boolean): void }
   /** Saves `persistent`, and reports the change to the broker. */
   readonly changed: () => void
 }
@@ -155,6 +156,17 @@ export class TableOrigin {
     this.beforeSkip = hasDamagedFile ? { source: 'none', at: tables.at, isDamaged: true } : tables
     persistent.tables = { source: 'none', at: Math.max(skippedTo, tables.at), isDamaged: true }
     return true
+  }
+
+  /**
+   * This node has copied a hole that ends at `to`, and may have missed control records. Its tables must not replace those of
+   * a member that has applied them. The greeting makes the leader write a snapshot.
+   */
+  passedHole(to: number): void {
+    const { changed, node, peers } = this.deps
+    if (node.isLeading || !this.distrust({ hasDamagedFile: true, skippedTo: to })) return
+    changed()
+    peers.announce(true)
   }
 
   /** Must be called before the control records of the start are applied. `areRepaired`: none is missing any more. */

@@ -25,6 +25,8 @@ export interface StoreDeps extends LossDeps {
   keepsApacheMark?: boolean
   /** For a Raft group: receives the control records, during recovery and whenever one is committed. */
   control?: ControlListener
+  /** For a Raft group: called for each copied range that the leader has lost, which may have had control records. */
+  afterHole?: (to: number) => void
   /**
    * Log offset below which the receiver of `control` has saved what it was told. The next start repeats the control
    * records from there on.

@@ -126,6 +126,7 @@ function wireHoles(
       'The master lacks a damaged part of the commit log; its messages are skipped until a broker with an intact copy returns',
     )
     parts.repairs.report(from, to)
+    deps.afterHole?.(to)
   }
   const onError = (err: Error): void =>
     log.warn(

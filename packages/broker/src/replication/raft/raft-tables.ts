@@ -251,6 +251,11 @@ export class RaftTables {
     this.held!.sort((a, b) => a.from - b.from)
   }
 
+  /** See TableOrigin.passedHole. */
+  passedHole(to: number): void {
+    this.deps?.origin.passedHole(to)
+  }
+
   /** Must be called at the start if recovery has skipped damaged records from this log offset on. */
   skipped(from: number): void {
     this.skippedFrom = from
