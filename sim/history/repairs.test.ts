@@ -152,3 +152,7 @@ describe("a former master does not hide its divergence by repairing its log with
     seed: 1004980,
   })
 })
+
+describe('a snapshot that was taken without the log volume needs that volume after its restore', () => {
+  history('single', 'unmounted', ['back up', 'mount the log of a0', 'roll a0 back to its snapshot'])
+})

@@ -16,7 +16,7 @@ export class Server extends BrokerProcess {
   /** Simulates the inode of the file `lock`, which changes when the store is copied. */
   lockId: string
   /** A snapshot of the volume. */
-  snapshot: { readonly volume: Volume; readonly lockId: string } | null = null
+  snapshot: Readonly<Pick<Server, 'lockId' | 'unmounted' | 'volume'>> | null = null
   /** The path whose volume is not mounted. */
   unmounted: string | null = null
   /** Whether the operator has let messages expire here that the other replicas keep. */
@@ -85,7 +85,8 @@ export class Server extends BrokerProcess {
   }
 
   takeSnapshot(): void {
-    this.snapshot = { volume: new Volume(this.host.backUp()), lockId: this.lockId }
+    const { lockId, unmounted } = this
+    this.snapshot = { volume: new Volume(this.host.backUp()), lockId, unmounted }
   }
 
   override start(): void {

@@ -151,6 +151,7 @@ const VOLUME_CHANGES: readonly Change[] = [
     apply(server) {
       server.host.restore(server.snapshot!.volume.disk)
       server.lockId = server.snapshot!.lockId
+      server.unmounted = server.snapshot!.unmounted
     },
   },
   {
