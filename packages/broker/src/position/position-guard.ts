@@ -386,8 +386,11 @@ export class PositionGuard {
   private applies(one: LogBreak, position: Position, committed: number): boolean {
     const { consumers, logBreaks, role, store } = this.deps
     const { group, request } = position
-    if (one.isGroupStart === true)
-      return this.isPush(position) || (isLite(request) && request.subVersion < one.atMs)
+    if (one.isGroupStart === true) {
+      // Lite pull consumers commit in the background, and a follower's question about a pull counts as such a commit.
+      if (typeof request === 'string') return request !== 'commit'
+      return isLite(request) ? request.subVersion < one.atMs : this.isPush(position)
+    }
     // Tail recovery has compared the log with those of the slaves. But an empty master may have started without them, and
     // the slaves of a master that was restored from a snapshot may have been restored too.
     const isSuspect = one.position === 0 || (one === logBreaks.current && this.isPush(position))

@@ -2,7 +2,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { PullSysFlag, ResponseCode } from '@apogee/protocol'
-import { pullRequest } from '../../testing/requests.ts'
+import { heartbeatRequest, pullRequest } from '../../testing/requests.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
 import { Stores } from './testing/stores.ts'
 
@@ -26,6 +26,23 @@ async function pull(stores: Stores, node: BrokerNode, header: Parameters<typeof 
 test('a push consumer that returns with an offset beyond the log of the restart is rewound', async () => {
   const { leader, stores } = await restarted(1)
   const pulled = await pull(stores, leader, { ...PUSH, queueOffset: 2, commitOffset: 2 })
+  deepEqual(pulled, [ResponseCode.PULL_OFFSET_MOVED, 1])
+})
+
+test('a lite pull consumer is also rewound if it returns to a follower', async () => {
+  const { leader, stores } = await restarted(5)
+  await stores.untilSame()
+  const follower = stores.nodes.find((node) => node !== leader)!
+  const beat = {
+    clientId: 'c',
+    group: 'g',
+    topic: 'orders',
+    consumeType: 'CONSUME_ACTIVELY',
+  } as const
+  for (const node of [leader, follower])
+    await stores.cluster.ask(node.address, heartbeatRequest(beat))
+  const sysFlag = PullSysFlag.LITE_PULL | PullSysFlag.SUBSCRIPTION
+  const pulled = await pull(stores, follower, { sysFlag, subVersion: 1, queueOffset: 2 })
   deepEqual(pulled, [ResponseCode.PULL_OFFSET_MOVED, 1])
 })
 
