@@ -123,7 +123,7 @@ test('a copy with the same damage does not end the search for a whole one', asyn
   const client = { invoke }
   const copies = new RecordCopies(BrokerConfig.of({}), {
     clock: new SimClock(),
-    replicaState: { holdersOf: () => [] },
+    replicaState: { holdersOf: () => [], origin: 'copied' },
     siteFile: { state: NO_SITE },
     client,
     replicas: client,
