@@ -72,6 +72,22 @@ test('a restore is remembered over restarts, for commits and for groups that the
   equal(await movedTo(pair, 8, { consumerGroup: 'all' }), 4)
 })
 
+test('a lite pull consumer is rewound when a master and its slave may both be snapshots', async () => {
+  const pair = await new ReplicaPair(2).start()
+  const { cluster, master } = pair
+  await cluster.fill(master, 'orders', 4)
+  await cluster.commit(master, 'g', 'orders', 2)
+  await pair.untilSame()
+  await master.stop()
+  await pair.masterReturns()
+  await pair.untilInSync()
+  await cluster.fill(master, 'orders', 10)
+  const lite = { sysFlag: PullSysFlag.SUBSCRIPTION | PullSysFlag.LITE_PULL }
+  const subVersion = Math.ceil(cluster.world.clock.wallMs())
+  equal(await movedTo(pair, 8, lite), 2)
+  equal(await movedTo(pair, 8, { ...lite, subVersion }), -1)
+})
+
 test('offsets of operators, a lookup and the seek of a new consumer are not rewound', async () => {
   const pair = await after('power cut')
   const { cluster, master } = pair

@@ -386,14 +386,11 @@ export class PositionGuard {
   private applies(one: LogBreak, position: Position, committed: number): boolean {
     const { consumers, logBreaks, role, store } = this.deps
     const { group, request } = position
-    if (one.isGroupStart === true) {
-      // Lite pull consumers commit in the background, and a follower's question about a pull counts as such a commit.
-      if (typeof request === 'string') return request !== 'commit'
-      return isLite(request) ? request.subVersion < one.atMs : this.isPush(position)
-    }
+    if (one.isGroupStart === true) return this.mayPredate(one, position)
     // Tail recovery has compared the log with those of the slaves. But an empty master may have started without them, and
     // the slaves of a master that was restored from a snapshot may have been restored too.
-    const isSuspect = one.position === 0 || (one === logBreaks.current && this.isPush(position))
+    const isSuspect =
+      one.position === 0 || (one === logBreaks.current && this.mayPredate(one, position))
     const isUncompared = isSuspect && !role.isElected && request !== 'handover'
     if (one.kind !== 'loss' && role.hasReplicas && !isUncompared) return false
     if (this.isPush(position)) {
@@ -406,6 +403,14 @@ export class PositionGuard {
     if (one.kind === 'loss') return committed >= 0 || one.position >= store.minPhysicalOffset
     const isConsumer = request !== 'commit' || consumers.get(group) !== undefined
     return one.kind === 'unknown' && one.position > 0 && committed >= 0 && isConsumer
+  }
+
+  /** Whether the position comes from a push or lite pull consumer that may have run since before the break. */
+  private mayPredate({ atMs }: LogBreak, position: Position): boolean {
+    const { request } = position
+    // Lite pull consumers commit in the background, and a follower's question about a pull counts as such a commit.
+    if (typeof request === 'string') return request !== 'commit'
+    return isLite(request) ? request.subVersion < atMs : this.isPush(position)
   }
 
   /** Apache's tools clone offsets by committing those of another group. */
