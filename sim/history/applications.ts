@@ -197,18 +197,15 @@ export class Consumer extends Client {
     return isAtEnd
   }
 
-  private async committed(
-    server: Server,
-    queue: { topic: string; queueId: number },
-    key: string,
-  ): Promise<number | null> {
+  private async committed(server: Server, queue: object, key: string): Promise<number | null> {
     const response = await this.ask(server, requestOf(RequestCode.QUERY_CONSUMER_OFFSET, queue))
     if (response?.code !== SUCCESS && response?.code !== ResponseCode.QUERY_NOT_FOUND) return null
     const offset = Number(response.fields.get('offset') ?? 0)
     const before = this.positions.get(key) ?? 0
+    if (offset >= before || !server.isMaster) return offset
     // Nothing is redelivered if the messages in between have expired.
-    const first = server.services?.store.minOffset(queue.topic, queue.queueId) ?? 0
-    if (Math.max(offset, first) >= before || !server.isMaster) return offset
+    const first = await this.ask(server, requestOf(RequestCode.GET_MIN_OFFSET, queue))
+    if (Number(first?.fields.get('offset')) >= before) return offset
     this.rewound.push(`${key} from ${before} to ${offset}`)
     const { cuts, layout, ledger, world } = this.scene
     const isEarly = !isGroup(layout) && world.clock.monotonicMs() < server.startedMs + RECONNECT_MS
