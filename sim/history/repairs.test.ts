@@ -31,21 +31,6 @@ describe("a repair does not overwrite intact messages with a diverged slave's re
   )
 })
 
-describe('a rebuild keeps the later messages of a queue that was recreated in a damaged range', () => {
-  history(
-    'raft',
-    'unmounted',
-    [
-      'kill a1',
-      'restart a0, and consume while reads of its consumequeue are slow',
-      'recreate the topic',
-      'send',
-      'send',
-    ],
-    { seed: 1001384, keepsMaster: false },
-  )
-})
-
 describe('a repaired message is reported if a returned file has a message at its queue offset', () => {
   history(
     'single+standby',

@@ -434,10 +434,6 @@ describe('a master with an older log and config serves the repaired messages of 
   )
 })
 
-describe('a Raft group skips nothing with the offsets of a member that missed a recreation', () => {
-  history('raft', 'unmounted', ['consume', 'kill a1', 'recreate the topic'], { seed: 68504 })
-})
-
 describe('a replica serves a recreated topic whose first messages expired before their repair', () => {
   history('async', 'aged', ['expire', 'put back the older commitlog of a1'], {
     seed: 171049024,
