@@ -87,7 +87,7 @@ const EXEMPTIONS: readonly Exemption[] = [
         brokers.every(({ services }) => services?.siteFile.state.epoch === 0)) ||
         // The old site has lost its last messages as well, so the logs do not differ.
         (hasReadDestroyed === true &&
-          ledger.has('older log') &&
+          ledger.has('gap') &&
           ledger.has('older offsets', 'no config'))),
   },
   {
