@@ -154,7 +154,10 @@ export class Oracle {
       )) {
         const name = names.get(position)
         const isQueued = all.some((offset) => own.positionOf(topic, 0, offset) === position)
-        if (name !== undefined && !isQueued) unqueued.push({ name })
+        if (name === undefined || isQueued) continue
+        // The replica may remember a deletion that the master has forgotten.
+        const { deletion = 'none' } = this.scene.ledger.messages.get(name) ?? {}
+        if (deletion === 'none') unqueued.push({ name })
       }
     }
     this.demandNone(
