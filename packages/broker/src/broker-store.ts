@@ -66,12 +66,13 @@ export interface OpenedStore {
   committed: { ready: Ready }
 }
 
-function controlListenerOf(tables: RaftTables, snapshot: SnapshotPlace) {
-  return (body: Buffer, from: number, end: number, isRepaired = false): void => {
+function controlHooksOf(tables: RaftTables, snapshot: SnapshotPlace) {
+  const control = (body: Buffer, from: number, end: number, isRepaired = false): void => {
     if (isRepaired) return tables.onRepairedRecord(body, from, end)
     snapshot.onControlRecord(body, from)
     tables.onControlRecord(body, from, end)
   }
+  return { control, afterHole: (to: number): void => tables.passedHole(to) }
 }
 
 /** Opens and recovers the store. Throws what MessageStore.open throws. */
@@ -91,8 +92,7 @@ export function openStore(
   const raftTables = isRaft ? new RaftTables(memory, { clock, log }) : null
   const snapshot = new SnapshotPlace()
   const raftHooks = raftTables && {
-    control: controlListenerOf(raftTables, snapshot),
-    afterHole: (to: number): void => raftTables.passedHole(to),
+    ...controlHooksOf(raftTables, snapshot),
     controlsKept: raftTables.savedBelow,
     controlsFrom: (): number => replayFrom(store, disk),
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),

@@ -159,8 +159,8 @@ export class TableOrigin {
   }
 
   /**
-   * This node has copied a hole that ends at `to`, and may have missed control records. Its tables must not replace those of
-   * a member that has applied them. The greeting makes the leader write a snapshot.
+   * This node has copied a hole that ends at `to`, and may have missed control records. Its tables must not replace
+   * those of a member that has applied them. The greeting makes the leader write a snapshot.
    */
   passedHole(to: number): void {
     const { changed, node, peers } = this.deps
