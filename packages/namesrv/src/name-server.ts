@@ -224,6 +224,11 @@ export class NameServer {
     yield* this.users?.metrics() ?? accessMetrics(null)
   }
 
+  /** Whether the broker at this address is registered as the master of its broker name. */
+  hasMaster(brokerName: string, brokerAddr: string): boolean {
+    return this.routes.table.brokers.member(brokerName, brokerAddr)?.brokerId === 0
+  }
+
   get config(): Readonly<NamesrvConfig> {
     return this.settings.values
   }

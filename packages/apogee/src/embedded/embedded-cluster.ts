@@ -335,6 +335,7 @@ export class EmbeddedCluster implements Cluster {
   private async ready(): Promise<void> {
     await this.waitForRegistration(this.brokers)
     await this.waitForReplication()
+    if (this.settings.mode === 'raft') await this.waitForLeaderRoutes()
     const hasJoined = ({ isPaused, server }: WitnessNode, index: number): boolean => {
       const isLed = this.masters.some((one) => one.index === index && !one.isPaused)
       return !isLed || isPaused || !this.faults.cables.isSound || !server?.node?.notReady
@@ -355,6 +356,27 @@ export class EmbeddedCluster implements Cluster {
       if (await broker.waitForRegistration(count, REGISTERED_MS)) continue
       const text = `${broker.name} is not registered with ${count} NameServers`
       throw new ApogeeError('CLUSTER_NOT_REGISTERED', text)
+    }
+  }
+
+  /**
+   * Waits until every running NameServer has each Raft leader as a master. A member that was elected after it had
+   * registered is listed as a slave until its next registration arrives. Rejects with CLUSTER_NOT_REGISTERED.
+   */
+  private async waitForLeaderRoutes(): Promise<void> {
+    const isInRoutes = ({ address, brokerName }: BrokerNode): boolean =>
+      this.nameserverNodes.every(
+        ({ isPaused, server }) => isPaused || (server?.hasMaster(brokerName, address) ?? true),
+      )
+    const isReady = ({ index }: BrokerNode): boolean =>
+      !this.faults.cables.isSound ||
+      !this.mayElect(index) ||
+      this.masters.some((master) => master.index === index && isInRoutes(master))
+    try {
+      await waitFor(() => this.brokers.every(isReady), { timeoutMs: REGISTERED_MS })
+    } catch (cause) {
+      const text = 'the leader of a Raft group is not registered with every running NameServer'
+      throw new ApogeeError('CLUSTER_NOT_REGISTERED', text, { cause })
     }
   }
 

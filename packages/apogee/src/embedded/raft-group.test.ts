@@ -78,3 +78,20 @@ test('the members of a killed Raft group can be restarted one at a time', async 
   for (const broker of cluster.brokers) await broker.restart()
   equal(cluster.masters.length, 1)
 })
+
+test('a restart resolves only when the NameServers know the new leader', async () => {
+  await using cluster = await startCluster({ mode: 'raft', topics: ['orders'] })
+  const first = cluster.masters[0]!
+  // The registration of the new leader must arrive after that of the restarted member.
+  const slow = cluster.faults.delay({ code: 'REGISTER_BROKER' }, 2000)
+  await first.kill()
+  await cluster.waitFor(() => cluster.masters.length === 1 && slow.hits > 0, { timeoutMs: SOON_MS })
+  slow.remove()
+  await first.restart()
+  await using admin = await connectAdmin({ nameservers: cluster.nameservers })
+  const masters = (await admin.cluster.brokers()).filter(({ brokerId }) => brokerId === 0)
+  deepEqual(
+    masters.map(({ address }) => address),
+    [cluster.masters[0]!.address],
+  )
+})

@@ -16,8 +16,10 @@ interface NamesrvNodeDeps extends NodeDeps {
   readonly onMissingRoute: (topic: string) => Promise<void> | null
 }
 
+type RunningNameServer = Server & Pick<NameServer, 'hasMaster'>
+
 /** A NameServer of a cluster. A restart keeps its KV configuration and loses what it knew about brokers. */
-export class NamesrvNode extends EmbeddedNode<Server, NamesrvNodeDeps> {
+export class NamesrvNode extends EmbeddedNode<RunningNameServer, NamesrvNodeDeps> {
   private readonly folder: string
   private readonly isVirtual: boolean
 
@@ -28,7 +30,7 @@ export class NamesrvNode extends EmbeddedNode<Server, NamesrvNodeDeps> {
     this.isVirtual = isVirtual
   }
 
-  protected async boot(env: Env): Promise<Server> {
+  protected async boot(env: Env): Promise<RunningNameServer> {
     const { accessValues, log, onMissingRoute } = this.deps
     const values = {
       ...accessValues(),
@@ -50,6 +52,7 @@ export class NamesrvNode extends EmbeddedNode<Server, NamesrvNodeDeps> {
     return {
       address: `127.0.0.1:${port}`,
       access: server.access,
+      hasMaster: (brokerName, brokerAddr) => server.hasMaster(brokerName, brokerAddr),
       stop: (graceMs) => server.stop(graceMs),
     }
   }
