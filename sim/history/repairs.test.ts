@@ -141,3 +141,8 @@ describe("a former master does not hide its divergence by repairing its log with
 describe('a snapshot that was taken without the log volume needs that volume after its restore', () => {
   history('single', 'unmounted', ['back up', 'mount the log of a0', 'roll a0 back to its snapshot'])
 })
+
+describe('a standby does not give up a log file while its primary waits for a member that has it', () => {
+  const steps = ['stop a0', 'delete the first log file of b0', 'consume', 'start a0']
+  history('witness+standby', 'degraded', [...steps, 'unmount the log of a0'], { seed: 113759 })
+})

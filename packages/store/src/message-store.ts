@@ -308,6 +308,11 @@ export class MessageStore {
     return this.openParts.repairs.readPiece(from, to)
   }
 
+  /** Whether a part of [from, to) is damaged, and a replica may still provide it. */
+  isRepairPending(from: number, to: number): boolean {
+    return this.openParts.repairs.isPending(from, to)
+  }
+
   /**
    * Whether queues still lack messages that were damaged when the store was opened, and that another copy of the log may
    * provide.

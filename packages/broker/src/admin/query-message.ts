@@ -157,6 +157,7 @@ async function copyRange(
     const piece = await store.readPiece(from, end)
     const fields = encodeHeader(CopyRangeResponseHeader, {
       copyFrom: piece.from < end ? piece.from : to,
+      ...(piece.from > from && store.isRepairPending(from, piece.from) && { isPending: true }),
     })
     return { code: ResponseCode.SUCCESS, fields, body: Buffer.from(piece.bytes) }
   } catch (error) {

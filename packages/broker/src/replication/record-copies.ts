@@ -46,6 +46,11 @@ function noCopyBelow(copyFrom: number): Answer {
   return { code: ResponseCode.SUCCESS, remark: '', fields, body: Buffer.alloc(0) }
 }
 
+function isPendingAt({ fields }: Answer): boolean {
+  const header = decodeHeader(CopyRangeResponseHeader, fields)
+  return !isMalformed(header) && header.isPending === true
+}
+
 export type ViewHeader = HeaderInput<typeof ViewMessageRequestHeader>
 
 export interface RecordCopiesDeps {
@@ -142,7 +147,9 @@ export class RecordCopies {
       for (const address of addresses) {
         if (answered.has(address)) continue
         const answer = await this.askIfSame(address, fields, timeoutMs)
-        answered.set(address, answer !== null)
+        // A master also asks replicas that this broker does not know. Any other broker may be waiting for this one.
+        const isWaiting = answer !== null && address === this.masterAddress && isPendingAt(answer)
+        answered.set(address, answer !== null && !isWaiting)
         const isCopy = answer?.code === ResponseCode.SUCCESS && isWanted(answer)
         this.lastSource = isCopy && fields === header ? address : null
         if (isCopy) return answer.body
@@ -257,6 +264,12 @@ export class RecordCopies {
     return this.config.values.brokerRole === 'SLAVE'
   }
 
+  /** The master that this slave or standby follows. */
+  private get masterAddress(): string | undefined {
+    const isFollowing = this.deps.raft === null && this.isSlave
+    return isFollowing ? this.deps.outer.master.addresses?.masterAddr : undefined
+  }
+
   /** Resolves to the addresses of the other slaves of a slave's master. */
   private async siblings(): Promise<string[]> {
     if (this.deps.raft !== null || !this.isSlave) return []
@@ -302,7 +315,7 @@ export class RecordCopies {
       return peers.sort((a) => (a.id === leader ? -1 : 1)).map(({ address }) => address)
     }
     if (!this.isSlave) return await this.slaves()
-    const master = this.deps.outer.master.addresses?.masterAddr
+    const master = this.masterAddress
     return master === undefined ? [] : [master]
   }
 

@@ -96,6 +96,8 @@ export type ViewMessageRequestHeader = HeaderOf<typeof ViewMessageRequestHeader>
 export const CopyRangeResponseHeader = {
   /** The receiver has no intact record from `offset` up to this offset. The body is empty if that is beyond `offset`. */
   copyFrom: 'long?',
+  /** The receiver is itself waiting for a copy of records before `copyFrom`. */
+  isPending: 'boolean?',
 } as const
 
 /** GET_BROKER_RUNTIME_INFO (28). */
