@@ -18,6 +18,8 @@ export interface LossDeps {
   absence?: { below(): number | undefined; record(logStart: number): void }
   /** Whether a replica may still provide the lost range at this offset. */
   mayReturn?: (offset: number) => boolean
+  /** Whether readers may have skipped a part of [from, to) before this start. */
+  wasSkipped?: (from: number, to: number) => boolean
   /** Called when records that had no copy are repaired after all. */
   afterReturn?: () => void
 }

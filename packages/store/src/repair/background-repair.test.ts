@@ -295,3 +295,19 @@ test('readPiece does not search a lost range or a recreated file', async () => {
   it.files.isRecreated = () => true
   deepEqual(await pieceOf(it, 500, 3000), [2000, 0])
 })
+
+test('readPiece reports the damage that it finds, but only at a known record boundary', async () => {
+  const it = new RepairScene()
+  it.corrupt(300)
+  await pieceOf(it, 150, 500)
+  await it.runFor(100)
+  deepEqual(it.listed, [])
+  deepEqual(await pieceOf(it, 100, 500), [100, 200])
+  deepEqual(await pieceOf(it, 300, 500), [400, 0])
+  await it.runFor(100)
+  deepEqual(it.listed, ['300-400'])
+  it.corrupt(0)
+  await pieceOf(it, 0, 500)
+  await it.runFor(100)
+  deepEqual(it.listed.toSorted(), ['0-100', '300-400'])
+})

@@ -26,7 +26,7 @@ const REMEMBERED_MAX = 10_000
 interface RepairQueueDeps
   extends RangeRepairDeps,
     LostMessagesDeps,
-    Pick<LossDeps, 'afterReturn' | 'beforeLoss'> {
+    Pick<LossDeps, 'afterReturn' | 'beforeLoss' | 'wasSkipped'> {
   /** The end of the records that are on disk and dispatched. */
   end: () => number
   /** Called when no record is missing any more. */
@@ -73,6 +73,9 @@ export class RepairQueue {
   /** The losses that are being named. No range is repaired meanwhile, because the log may then drop lost files. */
   private announcing = 0
   private source: Source | null = null
+  /** The end of the last piece that a replica has read. */
+  private servedTo = -1
+  private isExaminingServed = false
 
   /** `ofFiles`: the ranges of missing and truncated files, which `missing` may repeat. */
   constructor(missing: readonly LogRange[], ofFiles: readonly LogRange[], deps: RepairQueueDeps) {
@@ -216,7 +219,13 @@ export class RepairQueue {
     if (from < files.minOffset) return { from: Math.min(to, files.minOffset), bytes: NO_BYTES }
     const [known] = this.ranges.overlapping(from, from + 1)
     if (known === undefined || !(known.state === 'lost' || files.isRecreated(from))) {
-      return await findPiece(newScan(), from, limit)
+      // A replica whose log has diverged can request an offset inside a record.
+      const isBoundary = from === this.servedTo || from === files.startOf(from)
+      const piece = await findPiece(newScan(), from, limit)
+      if (piece.bytes.length > 0) this.servedTo = from + piece.bytes.length
+      // The replica may now skip these messages, so this broker must learn of the loss too.
+      else if (isBoundary) this.examineServed(from)
+      return piece
     }
     const fileEnd = files.startOf(from) + files.fileSize
     return { from: Math.min(known.to, fileEnd, to), bytes: NO_BYTES }
@@ -231,6 +240,17 @@ export class RepairQueue {
   publish(): void {
     this.ranges.remove(0, this.deps.files.minOffset)
     for (const { damage, read } of this.ranges.publish()) void this.announce(damage, read)
+  }
+
+  /** Runs in the background, because the search for the end of the damage can outlast the replica's request. */
+  private examineServed(from: number): void {
+    if (this.isExaminingServed) return
+    this.isExaminingServed = true
+    void this.examine(from)
+      .catch((err) => this.logFailure(from, err))
+      .finally(() => {
+        this.isExaminingServed = false
+      })
   }
 
   private async announce(damage: LogDamage, read: FailedRead | undefined): Promise<void> {
@@ -323,7 +343,8 @@ export class RepairQueue {
   }
 
   private mayBeSkipped({ from, to }: DamagedRange): boolean {
-    return from < this.skipped.to && this.skipped.from < to
+    if (from < this.skipped.to && this.skipped.from < to) return true
+    return this.deps.wasSkipped?.(from, to) === true
   }
 
   /** Does not postpone an attempt that is about to begin. */
