@@ -114,6 +114,13 @@ export function preparedStates(layout: Layout): Map<string, readonly string[]> {
     const unmounts = machinesOf(layout).map(({ name }) => `unmount the log of ${name}`)
     states.set('unmounted', [...filled, 'stop all', ...unmounts, 'restart all', 'consume'])
   }
+  if (['async', 'raft', 'single+standby'].includes(layout)) {
+    // Consumers have skipped a message whose only intact copy can return on the master.
+    const replicas = machinesOf(layout).slice(1)
+    const flips = replicas.map(({ name }) => `flip a bit in the middle message of ${name}`)
+    const loss = ['stop all', ...flips, 'unmount the log of a0', 'restart all']
+    states.set('skipped', [...filled, ...loss, 'consume'])
+  }
   if (hasStandby(layout)) {
     // Only site `a` has several servers, so a standby can lack a quorum only after a switch to `b`.
     if (isGroup(layout) || topologyOf(layout) === 'sync')

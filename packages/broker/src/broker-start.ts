@@ -244,8 +244,10 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
   }
 
   recordReturned(): void {
-    const { returned } = this.deps
-    if (returned !== undefined) this.base.missingLog.addReturned(returned, this.base.store)
+    const { facts, returned } = this.deps
+    const { missingLog, store } = this.base
+    if (returned !== undefined) missingLog.addReturned(returned, store)
+    if (facts.wasSlave && (!facts.isSlave || facts.isFounder)) missingLog.forgetProgress(store)
   }
 
   async rewindReturned(): Promise<void> {

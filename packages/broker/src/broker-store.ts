@@ -113,10 +113,9 @@ export function openStore(
     keepsApacheMark,
     deletedEnd: (topic) => memory.deleted.endOf(topic),
     ...missingLog.hooks(isMaster || isRaft, () => isReplicated(role())),
-    // An acknowledgement ends the wait for a slave that is down, but that slave may have a copy. Any Raft member can
-    // become the leader, so each must fetch files that return on another one.
-    mayReturn: (offset) =>
-      isRaft || (isMaster && isAcknowledged(config.values.acknowledgedLosses, offset)),
+    // An acknowledgement ends the wait for a slave that is down, but that slave may have a copy. Any replica can become
+    // the master, so each must fetch files that return on another one.
+    mayReturn: (offset) => !isMaster || isAcknowledged(config.values.acknowledgedLosses, offset),
     ...raftHooks,
   })
   // A Raft group repairs the other tables from a snapshot, but snapshots do not include the deleted topics.
@@ -136,7 +135,7 @@ export function openStore(
   const hasDropped = dropLaterDeletions(memory.deleted, store.configChecksums, { ...options, disk })
   const report = store.open(memory.deleted.entries())
   if (hasDropped) common.repairs.replace(earlyFiles.deleted.name)
-  // A former master drops its ranges. Those of a replica have returned: see MissingLog.keepOnly.
+  // A former master drops its ranges. A replica keeps some: see MissingLog.keepOnly.
   if (!isMaster && !isRaft && !memory.replicaState.wasSlave) missingLog.expire(Infinity)
   store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report }, 'The store is open and recovered')

@@ -22,6 +22,7 @@ export interface LogRange {
 }
 type QueuePosition = readonly [topic: string, queueId: number, offset: number]
 type LogExtent = Pick<MessageStore, 'damageReport' | 'minPhysicalOffset'>
+type QueueList = Pick<MessageStore, 'queuesOf' | 'topicNames'>
 type SavedTables = Partial<Record<(typeof TABLES)[number], string>>
 
 interface SavedFile {
@@ -40,6 +41,8 @@ export interface SavedProgress extends SavedTables {
 export class MissingLog {
   private onReturn: (() => void) | null = null
   private hasReturned = false
+  /** On a replica: repeats the last call of `keepOnly`. */
+  private forgetRepaired = (): void => {}
   private readonly folder: string
   private readonly path: string
   private readonly deps: { disk: Disk; log: Logger }
@@ -72,7 +75,7 @@ export class MissingLog {
   hooks(
     mayLead: boolean,
     hasReplicas: () => boolean,
-  ): Pick<StoreDeps, 'absence' | 'afterReturn' | 'beforeLoss' | 'formerStart'> {
+  ): Pick<StoreDeps, 'absence' | 'afterReturn' | 'beforeLoss' | 'formerStart' | 'wasSkipped'> {
     return {
       absence: {
         below: () => this.absentBelow,
@@ -84,9 +87,11 @@ export class MissingLog {
       },
       formerStart: (logStart) => this.formerStart(logStart),
       beforeLoss: (ranges: readonly LogRange[], isFinal = false): void => {
-        if (mayLead && (isFinal || !hasReplicas())) this.add(ranges)
+        if (isFinal || (mayLead && !hasReplicas())) this.add(ranges)
       },
+      wasSkipped: (from, to) => this.overlaps({ from, to }),
       afterReturn: (): void => {
+        this.forgetRepaired()
         for (const [position, store] of this.rewound) this.rewoundTo(position, store)
         this.hasReturned = mayLead && !this.isEmpty
         if (this.hasReturned) this.onReturn?.()
@@ -147,13 +152,16 @@ export class MissingLog {
   }
 
   /**
-   * A replica keeps its returned ranges in case it is promoted, but only the part that its master lacks. Consumers
-   * have not skipped the rest, or the master has rewound them.
+   * A replica keeps its ranges in case it is promoted, but only those that its master lacks: the ones that the replica
+   * could not repair, and the part within `lacking`. Consumers have not skipped the rest, or the master has rewound them.
    */
-  keepOnly(lacking: LogRange): void {
-    const left = this.ranges
-      .map(({ from, to }) => ({ from: Math.max(from, lacking.from), to: Math.min(to, lacking.to) }))
-      .filter(({ from, to }) => from < to)
+  keepOnly(lacking: LogRange, store: LogExtent): void {
+    this.forgetRepaired = () => this.keepOnly(lacking, store)
+    const inLog = { from: store.minPhysicalOffset, to: Number.POSITIVE_INFINITY }
+    const left = this.ranges.flatMap((range) => {
+      const isUnrepaired = common(range, inLog).some((part) => lacks(store, part))
+      return isUnrepaired ? range : common(range, lacking)
+    })
     if (JSON.stringify(left) !== JSON.stringify(this.ranges)) this.save(left)
   }
 
@@ -182,11 +190,13 @@ export class MissingLog {
    * Adds a range that has returned on a replica, or whose record was lost with config/. Any consumer may then have skipped
    * its messages.
    */
-  addReturned(range: LogRange, store: Pick<MessageStore, 'queuesOf' | 'topicNames'>): void {
-    if (this.ranges.some(({ from, to }) => from < range.to && range.from < to)) return
-    for (const topic of store.topicNames())
-      for (const id of store.queuesOf(topic)) this.broadcasts.set(`${id} ${topic}`, [topic, id, 0])
-    this.save([...this.ranges, range], {})
+  addReturned(range: LogRange, store: QueueList): void {
+    if (!this.overlaps(range)) this.saveWithoutProgress([...this.ranges, range], store)
+  }
+
+  /** For a promoted replica, whose master may have skipped messages before the replica saved the progress. */
+  forgetProgress(store: QueueList): void {
+    if (!this.isEmpty) this.saveWithoutProgress(this.ranges, store)
   }
 
   /** Calls `rewind` for each range that the log has again, and forgets the range once that has succeeded. */
@@ -208,6 +218,16 @@ export class MissingLog {
         this.failed(error)
       }
     }
+  }
+
+  private overlaps(range: LogRange): boolean {
+    return this.ranges.some(({ from, to }) => from < range.to && range.from < to)
+  }
+
+  private saveWithoutProgress(ranges: readonly LogRange[], store: QueueList): void {
+    for (const topic of store.topicNames())
+      for (const id of store.queuesOf(topic)) this.broadcasts.set(`${id} ${topic}`, [topic, id, 0])
+    this.save(ranges, {})
   }
 
   private read(): SavedFile {
@@ -262,6 +282,12 @@ export class MissingLog {
       'The progress from before the loss of commit log files could not be saved or restored; if the files return, skipped messages stay skipped',
     )
   }
+}
+
+/** Returns the intersection of two ranges, if there is one. */
+function common(a: LogRange, b: LogRange): LogRange[] {
+  const [from, to] = [Math.max(a.from, b.from), Math.min(a.to, b.to)]
+  return from < to ? [{ from, to }] : []
 }
 
 function lacks(store: LogExtent, range: LogRange): boolean {

@@ -107,7 +107,7 @@ export class LogConflicts {
     // A former master skips a loss at the end of its own log, because it knows that nothing was lost there.
     const from = appended === minOffset ? 0 : appended + (replicaState.origin === 'copied' ? 0 : 1)
     logBreaks.adopt(master?.losses ?? [], from)
-    missingLog.keepOnly({ from: master?.expiredBelow ?? 0, to: masterStart })
+    missingLog.keepOnly({ from: master?.expiredBelow ?? 0, to: masterStart }, store)
     replicaState.compared('copied')
     // The same record can be damaged again.
     this.checkedAt = -1
