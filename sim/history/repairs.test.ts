@@ -141,24 +141,3 @@ describe("a former master does not hide its divergence by repairing its log with
 describe('a snapshot that was taken without the log volume needs that volume after its restore', () => {
   history('single', 'unmounted', ['back up', 'mount the log of a0', 'roll a0 back to its snapshot'])
 })
-
-describe('a standby does not give up a log file while its primary waits for a member that has it', () => {
-  const steps = ['stop a0', 'delete the first log file of b0', 'consume', 'start a0']
-  history('witness+standby', 'degraded', [...steps, 'unmount the log of a0'], { seed: 113759 })
-})
-
-/** The only intact copy of the messages that `fault` removes from a replica is on the master's unmounted volume. */
-function skipAfter(fault: string): string[] {
-  return ['stop all', fault, 'unmount the log of a0', 'restart all', 'consume']
-}
-
-describe('a promoted replica rewinds consumers when messages return that its master had lost', () => {
-  history('async', 'skipped', ['promote a1'])
-  history('async', 'filled', [...skipAfter('delete the middle log file of a1'), 'promote a1'])
-  history('async', 'unmounted', ['promote a1'], { seed: 114244 })
-})
-
-describe('a standby fetches its lost first log file when that returns on the primary', () => {
-  const steps = skipAfter('delete the first log file of b0')
-  history('single+standby', 'filled', [...steps, 'mount the log of a0', 'consume', 'switch to b'])
-})

@@ -1,0 +1,61 @@
+// Histories in which neither a master nor its replica has some messages, which return later. See scripts.test.ts.
+import { doesNotMatch, equal, match } from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import type { Layout } from './layouts.ts'
+import { runPlan } from './run.ts'
+import { history } from './script.ts'
+
+/** The only intact copy of the messages that `fault` removes from a replica is on the master's unmounted volume. */
+function skipAfter(fault: string): string[] {
+  return ['stop all', fault, 'unmount the log of a0', 'restart all', 'consume']
+}
+
+/** Resolves to the trace of a history, which must pass. */
+async function traceOf(layout: Layout, from: string, steps: string[], seed = 1): Promise<string> {
+  const lines: string[] = []
+  const plan = { seed, keepsMaster: true, layout, from, steps }
+  const { breach } = await runPlan(plan, (line) => lines.push(line))
+  equal(breach, null)
+  return lines.join('\n')
+}
+
+describe('a promoted replica rewinds consumers when messages return that its master had lost', () => {
+  history('async', 'filled', [...skipAfter('delete the middle log file of a1'), 'promote a1'])
+  history('async', 'unmounted', ['promote a1'], { seed: 114244 })
+})
+
+test('a promoted slave rewinds consumers over a returned message without a restart by the operator', async () => {
+  const [beforeAdvice] = (await traceOf('async', 'skipped', ['promote a1'])).split(
+    'operator follows',
+  )
+  match(beforeAdvice!, /a1 warn .*log_files_returned/)
+})
+
+for (const [layout, promotion] of [
+  ['async', 'promote a1'],
+  ['single+standby', 'switch to b'],
+] as const) {
+  test(`${layout}: a replica that has repaired a lost message does not repeat its master's rewind`, async () => {
+    const steps = ['mount the log of a0', 'consume', 'consume', promotion]
+    const trace = await traceOf(layout, 'skipped', steps)
+    match(trace, /a0 warn .*log_files_returned/)
+    doesNotMatch(trace, /(?:a1|b0) warn .*log_files_returned/)
+  })
+}
+
+describe('a standby fetches its lost first log file when that returns on the primary', () => {
+  const steps = skipAfter('delete the first log file of b0')
+  history('single+standby', 'filled', [...steps, 'mount the log of a0', 'consume', 'switch to b'])
+})
+
+test('a standby reports no loss while its primary waits for a member that has the messages', async () => {
+  const steps = ['stop a0', 'delete the first log file of b0', 'consume', 'start a0']
+  const trace = await traceOf(
+    'witness+standby',
+    'degraded',
+    [...steps, 'unmount the log of a0'],
+    113759,
+  )
+  match(trace, /b0 \w+ .*record_repaired/)
+  doesNotMatch(trace, /log_range_lost/)
+})
