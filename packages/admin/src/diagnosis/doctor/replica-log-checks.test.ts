@@ -1,4 +1,4 @@
-import { equal, match } from 'node:assert/strict'
+import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import { MigrationWorld } from '../../testing/migration-world.ts'
 import { examineReplicaLogs, type Member } from './replica-log-checks.ts'
@@ -59,10 +59,8 @@ test('more timer records than are read do not pass', async () => {
   match(await world.replicaLog(), /^skipped: .*only 1000/)
 })
 
-test('a Raft leader that has lost its first files must lead again after they are copied back', async () => {
-  const world = await MigrationWorld.pair()
-  const nowMs = world.deps.now()
-  const member = (brokerId: number, start: number): Member => ({
+function member(brokerId: number, start: number, firstMs: number): Member {
+  return {
     clusterName: 'DefaultCluster',
     brokerName: 'broker-a',
     brokerId,
@@ -75,11 +73,23 @@ test('a Raft leader that has lost its first files must lead again after they are
       ['raftRole', brokerId === 0 ? 'leader' : 'follower'],
       ['commitLogMinOffset', String(start)],
       ['commitLogExpiredBelow', '0'],
-      ['earliestMessageTimeStamp', String(nowMs)],
+      ['earliestMessageTimeStamp', String(firstMs)],
     ]),
-  })
-  const members = [member(0, 65_536), member(1, 0)]
+  }
+}
+
+test('a Raft leader that has lost its first files must lead again after they are copied back', async () => {
+  const world = await MigrationWorld.pair()
+  const nowMs = world.deps.now()
+  const members = [member(0, 65_536, nowMs), member(1, 0, nowMs)]
   const [check] = await world.settle(examineReplicaLogs(world.admin, members, nowMs))
   equal(check!.status, 'problem')
   match(check!.hint!, /before offset 65536 from 10.0.0.2:10911 .*`apogee broker lead broker-a\/n0`/)
+})
+
+test('a replica that has lost its first file too is not named as a source for it', async () => {
+  const world = await MigrationWorld.pair()
+  const nowMs = world.deps.now()
+  const members = [member(0, 65_536, nowMs), member(1, 0, -1)]
+  deepEqual(await world.settle(examineReplicaLogs(world.admin, members, nowMs)), [])
 })

@@ -65,10 +65,9 @@ export async function examineReplicaLogs(
     const master = set.find(({ brokerId }) => brokerId === 0)
     if (master === undefined) return []
     const standbys = mayLackFirstFiles(master, nowMs) ? await standbysOf(admin, master) : []
-    const longest = [...set, ...standbys].reduce(
-      (a, b) => (startOf(b) < startOf(a) ? b : a),
-      master,
-    )
+    const longest = [...set, ...standbys]
+      .filter(hasFirstRecord)
+      .reduce((a, b) => (startOf(b) < startOf(a) ? b : a), master)
     const shorter = set.filter((one) => startOf(one) > startOf(longest))
     return shorter.map((short) => ({ admin, nowMs, master, longest, short }))
   })
@@ -102,6 +101,11 @@ async function standbysOf({ transport }: Admin, master: Member): Promise<Member[
 
 function startOf({ runtime }: Member): number {
   return runtimeNumber(runtime, 'commitLogMinOffset') ?? -1
+}
+
+/** A replica that still requests its lost first files reports a log start at which it has no record. */
+function hasFirstRecord({ runtime }: Member): boolean {
+  return runtime?.get('earliestMessageTimeStamp') !== '-1'
 }
 
 function gapText({ longest, short }: Gap): string {
