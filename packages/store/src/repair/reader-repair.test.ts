@@ -56,6 +56,14 @@ test('a reader that skips one record of a larger range does not mark the rest as
   equal(it.events('messages_lost').length, 1)
 })
 
+test('a record of a larger range is logged as lost once, although readers skip it repeatedly', async () => {
+  const it = new RepairScene().connect('no_copy')
+  it.scanFinds(100, 400)
+  equal(await it.ends(it.readerFinds(100, { message }), 10), true)
+  for (let read = 0; read < 3; read++) equal(it.readerFinds(100, { message }), null)
+  equal(it.events('messages_lost').length, 1)
+})
+
 test('a record that a reader has repaired in a confirmed range is dispatched in the background', async () => {
   const it = new RepairScene().connect('silent')
   it.scanFinds(100)

@@ -291,8 +291,9 @@ export class RepairQueue {
       // The background repair takes over if the readers' attempt ends without a copy.
       if (this.timer === null && !this.isRepairing) this.schedule(RETRY_MAX_MS)
     }
-    if (this.source === null || budgets.get(from)!.left-- <= 0) {
-      if (!read.isDoubtful) this.skip(record)
+    const left = this.source === null ? 0 : budgets.get(from)!.left--
+    if (left <= 0) {
+      if (!read.isDoubtful) this.skip(record, left < 0)
       return null
     }
     const repairing = this.repairForReaders(record).finally(() => awaited.delete(from))
@@ -327,13 +328,14 @@ export class RepairQueue {
     }
   }
 
-  /** A reader continues without this record. */
-  private skip(record: DamagedRange): void {
+  /** A reader continues without this record. Readers repeat a batch after each of its repairs, and then skip it again. */
+  private skip(record: DamagedRange, isRepeated: boolean): void {
     const [range] = this.ranges.overlapping(record.from, record.to)
     if (range === undefined || range.state === 'lost' || range.state === 'skipped') return
     if (range.read !== undefined) return this.giveUp(range.from, range.to)
     // The rest of a larger range may still be repaired.
     this.beforeSkip(range)
+    if (isRepeated) return
     void nameLostMessages(this.deps, this.ranges.damageOf(record), record.read?.message)
   }
 
