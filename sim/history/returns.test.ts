@@ -21,6 +21,8 @@ async function traceOf(layout: Layout, from: string, steps: string[], seed = 1):
 
 describe('a promoted replica rewinds consumers when messages return that its master had lost', () => {
   history('async', 'filled', [...skipAfter('delete the middle log file of a1'), 'promote a1'])
+  // The slave then records the loss after it has copied the offsets of the consumers that skipped the message.
+  history('async', 'skipped', ['delete config of a1', 'promote a1'])
   history('async', 'unmounted', ['promote a1'], { seed: 114244 })
 })
 
