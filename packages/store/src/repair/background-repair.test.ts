@@ -309,5 +309,5 @@ test('readPiece reports the damage that it finds, but only at a known record bou
   it.corrupt(0)
   await pieceOf(it, 0, 500)
   await it.runFor(100)
-  deepEqual(it.listed.toSorted(), ['0-100', '300-400'])
+  deepEqual(it.listed, ['300-400', '0-100'])
 })
