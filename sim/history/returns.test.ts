@@ -45,6 +45,10 @@ for (const [layout, promotion] of [
   })
 }
 
+describe("a promoted slave rewinds the running consumers that have not yet seen its master's rewind", () => {
+  history('async', 'unmounted', ['mount the log of a0', 'promote a1'])
+})
+
 describe('a standby fetches its lost first log file when that returns on the primary', () => {
   const steps = skipAfter('delete the first log file of b0')
   history('single+standby', 'filled', [...steps, 'mount the log of a0', 'consume', 'switch to b'])

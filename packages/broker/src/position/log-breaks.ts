@@ -120,6 +120,17 @@ export class LogBreaks implements PersistedTable {
   }
 
   /**
+   * Records a master's forks before `end`, the end of this replica's log. A master that rewinds its consumers over
+   * returned messages records a fork in a part of the log that its replicas have already copied.
+   */
+  adoptRewinds(losses: readonly HaLoss[], end: number): void {
+    for (const [position, atMs, isFork] of losses) {
+      const isKnown = this.all.some((one) => one.isFork === true && Math.round(one.atMs) === atMs)
+      if (isFork === 1 && position < end && !isKnown) this.addFork(position, atMs)
+    }
+  }
+
+  /**
    * Records the forks at which a standby has given up messages, unless a loss here covers them. Consumers may have read
    * those messages from an earlier master, whose store had the only record of that loss.
    */

@@ -106,6 +106,7 @@ export class LogConflicts {
     const { appended, minOffset } = store.replication
     // A former master skips a loss at the end of its own log, because it knows that nothing was lost there.
     const from = appended === minOffset ? 0 : appended + (replicaState.origin === 'copied' ? 0 : 1)
+    logBreaks.adoptRewinds(master?.losses ?? [], appended)
     logBreaks.adopt(master?.losses ?? [], from)
     missingLog.keepOnly({ from: master?.expiredBelow ?? 0, to: masterStart }, store)
     replicaState.compared('copied')
