@@ -27,7 +27,7 @@ test('a promoted replica does not repeat the rewind of its master', async () => 
   const plan = { seed: 1, keepsMaster: true, layout: 'async', from: 'filled', steps } as const
   const events: string[] = []
   const { breach } = await runPlan(plan, (line) => {
-    if (/ a1 .*"returned":/.test(line)) events.push('returned')
+    if (/ a1 .*"record_repaired","offset":0,/.test(line)) events.push('returned')
     if (/ a1 .*log_files_returned/.test(line)) events.push('rewound')
   })
   equal(breach, null)
