@@ -65,3 +65,17 @@ test('a standby reports no loss while its primary waits for a member that has th
   match(trace, /b0 \w+ .*record_repaired/)
   doesNotMatch(trace, /log_range_lost/)
 })
+
+describe('a former leader does not vouch for a position that it served before messages returned', () => {
+  const slowRestart = 'restart a0, and consume while reads of its consumequeue are slow'
+  const steps = [
+    'consume',
+    'send',
+    slowRestart,
+    'consume',
+    'delete consumequeue, checkpoint, abort of a2',
+  ]
+  history('raft', 'skipped', [...steps, 'stop a0', 'consume', 'consume', 'consume'], {
+    seed: 119948,
+  })
+})

@@ -27,3 +27,21 @@ test("a standby's fork is adopted once, unless a loss covers it or it is at the 
   deepEqual(positions(), [400, 400])
   equal(breaks.current, breaks.all[1])
 })
+
+for (const [how, learn] of [
+  ['records', (breaks) => breaks.addFork(100, 2)],
+  [
+    'copies',
+    (breaks) => breaks.replace([{ id: 1, position: 100, atMs: 2, kind: 'loss', isFork: true }]),
+  ],
+] as const satisfies [string, (breaks: LogBreaks) => void][]) {
+  test(`a broker that ${how} a fork forgets which offsets it has served`, () => {
+    const breaks = new LogBreaks()
+    breaks.loadReaders([['orders', 'g', [[0, 0]]]])
+    const reader = Object.assign(breaks.readers.get('orders', 'g')!.get(0)!, { from: 6, to: 24 })
+    breaks.replace([{ id: 1, position: 500, atMs: 1, kind: 'loss' }])
+    deepEqual([reader.from, reader.to], [6, 24])
+    learn(breaks)
+    deepEqual([reader.from, reader.to], [-1, -1])
+  })
+}

@@ -78,7 +78,19 @@ export class LogBreaks implements PersistedTable {
   /** Records that another log, which differs from this one after `position`, is being discarded. */
   addFork(position: number, atMs: number): void {
     this.started({ position, atMs, kind: 'loss', isFork: true }, this.lockId, false)
+    this.forgetServed()
     this.onChange()
+  }
+
+  /** What this process has served before a fork may have had gaps, and no longer vouches for a position. */
+  private forgetServed(): void {
+    for (const one of this.allReaders()) [one.from, one.to] = [-1, -1]
+  }
+
+  private *allReaders(): Generator<QueueReader> {
+    for (const readers of this.readers.topics.values()) {
+      for (const queues of readers.values()) yield* queues.values()
+    }
   }
 
   /** Treats this start of a master as a data loss from `position` on, for consumers that keep their own offsets. */
@@ -174,11 +186,11 @@ export class LogBreaks implements PersistedTable {
     if (JSON.stringify(all) === JSON.stringify(this.all)) return
     // Members expire older breaks at different times.
     const isSameHistory = JSON.stringify(all.at(-1)) === JSON.stringify(this.all.at(-1))
+    const known = new Set(this.all.map(({ atMs }) => atMs))
     this.all = all
     if (isSameHistory) return this.onChange()
-    for (const readers of this.readers.topics.values()) {
-      for (const queues of readers.values()) for (const one of queues.values()) one.passed = 0
-    }
+    if (all.some(({ atMs, isFork }) => isFork === true && !known.has(atMs))) this.forgetServed()
+    for (const one of this.allReaders()) one.passed = 0
     this.onChange()
   }
 
