@@ -135,8 +135,6 @@ export function openStore(
   const hasDropped = dropLaterDeletions(memory.deleted, store.configChecksums, { ...options, disk })
   const report = store.open(memory.deleted.entries())
   if (hasDropped) common.repairs.replace(earlyFiles.deleted.name)
-  // A former master drops its ranges. A replica keeps some: see MissingLog.keepOnly.
-  if (!isMaster && !isRaft && !memory.replicaState.wasSlave) missingLog.expire(Infinity)
   store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report }, 'The store is open and recovered')
   return {

@@ -6,13 +6,15 @@
 
 import type { Logger } from '@apogee/base'
 import { applyNow, type Disk } from '@apogee/env'
-import { ConsumerOffsetSerializeWrapper } from '@apogee/protocol'
+import { ConsumerOffsetSerializeWrapper, type HaStoreNote } from '@apogee/protocol'
 import { type MessageStore, readWhole, type StoreDeps } from '@apogee/store'
 import { decodeTable } from './tables.ts'
 
 const TABLES = ['consumerOffset', 'delayOffset', 'timerProgress'] as const
 /** The newest ranges are kept. */
 const RANGES_MAX = 256
+/** A note must fit HA_NOTE_MAX. */
+const NOTED_MAX = 16
 /** A range that has returned can begin with damaged records. */
 const DAMAGE_SKIPS_MAX = 8
 
@@ -22,6 +24,7 @@ export interface LogRange {
 }
 type QueuePosition = readonly [topic: string, queueId: number, offset: number]
 type LogExtent = Pick<MessageStore, 'damageReport' | 'minPhysicalOffset'>
+type NotedRanges = NonNullable<HaStoreNote['skipped']>
 type QueueList = Pick<MessageStore, 'queuesOf' | 'topicNames'>
 type SavedTables = Partial<Record<(typeof TABLES)[number], string>>
 
@@ -41,8 +44,6 @@ export interface SavedProgress extends SavedTables {
 export class MissingLog {
   private onReturn: (() => void) | null = null
   private hasReturned = false
-  /** On a replica: repeats the last call of `keepOnly`. */
-  private forgetRepaired = (): void => {}
   private readonly folder: string
   private readonly path: string
   private readonly deps: { disk: Disk; log: Logger }
@@ -71,6 +72,15 @@ export class MissingLog {
     return this.ranges.length === 0
   }
 
+  /** The ranges, in the form in which a broker sends them to its replicas. The first ones are joined if there are many. */
+  get noted(): NotedRanges {
+    const last = this.ranges.toSorted((a, b) => a.from - b.from)
+    const first = last.splice(0, Math.max(0, last.length - NOTED_MAX))
+    const pairs = last.map(({ from, to }) => [from, to] as const)
+    if (first.length === 0) return pairs
+    return [[first[0]!.from, Math.max(...first.map(({ to }) => to))], ...pairs]
+  }
+
   /** Returns the store's callbacks; see LossDeps. While a replica may have a copy, readers wait instead of skipping. */
   hooks(
     mayLead: boolean,
@@ -91,7 +101,6 @@ export class MissingLog {
       },
       wasSkipped: (from, to) => this.overlaps({ from, to }),
       afterReturn: (): void => {
-        this.forgetRepaired()
         for (const [position, store] of this.rewound) this.rewoundTo(position, store)
         this.hasReturned = mayLead && !this.isEmpty
         if (this.hasReturned) this.onReturn?.()
@@ -144,7 +153,7 @@ export class MissingLog {
     if (joined.some(isNew)) this.save([...this.ranges, ...joined.filter(isNew)].slice(-RANGES_MAX))
   }
 
-  /** Forgets the ranges that retention has passed. With Infinity, it forgets all. */
+  /** Forgets the ranges that retention has passed. */
   expire(logStart: number): void {
     const start = this.formerStart(logStart)
     const left = this.ranges.filter(({ to }) => to > start)
@@ -152,11 +161,10 @@ export class MissingLog {
   }
 
   /**
-   * A replica keeps its ranges in case it is promoted, but only those that its master lacks: the ones that the replica
-   * could not repair, and the part within `lacking`. Consumers have not skipped the rest, or the master has rewound them.
+   * A replica keeps its ranges in case it is promoted, but only those that it could not repair, and the part within
+   * `lacking`, which its master lacks. If consumers have skipped the rest, the master has rewound them or names it: see `adopt`.
    */
   keepOnly(lacking: LogRange, store: LogExtent): void {
-    this.forgetRepaired = () => this.keepOnly(lacking, store)
     const inLog = { from: store.minPhysicalOffset, to: Number.POSITIVE_INFINITY }
     const left = this.ranges.flatMap((range) => {
       const isUnrepaired = common(range, inLog).some((part) => lacks(store, part))
@@ -192,6 +200,17 @@ export class MissingLog {
    */
   addReturned(range: LogRange, store: QueueList): void {
     if (!this.overlaps(range)) this.saveWithoutProgress([...this.ranges, range], store)
+  }
+
+  /** Adds the ranges that another broker of the replica set has `noted`. Whichever serves must rewind the same consumers. */
+  adopt(noted: NotedRanges, store: QueueList): void {
+    const added = noted
+      .filter(
+        ([from, to]) => from < to && !this.ranges.some((one) => one.from <= from && to <= one.to),
+      )
+      .map(([from, to]) => ({ from, to }))
+    if (added.length > 0)
+      this.saveWithoutProgress([...this.ranges, ...added].slice(-RANGES_MAX), store)
   }
 
   /** For a promoted replica, whose master may have skipped messages before the replica saved the progress. */

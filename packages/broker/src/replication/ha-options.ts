@@ -62,10 +62,11 @@ export function lostTailOptions(
 
 /** Returns the description of this broker's store for the other side of a replication connection. */
 export function storeNoteOf(
-  { identity, logBreaks, store }: Pick<ReplicaOwners, 'identity' | 'logBreaks' | 'store'>,
+  owners: Pick<ReplicaOwners, 'identity' | 'logBreaks' | 'missingLog' | 'store'>,
   address: string,
   takesBack: boolean,
 ): HaStoreNote {
+  const { identity, logBreaks, missingLog, store } = owners
   const { replicaSetId, storeId } = identity
   const holes = store.replication.holes?.slice(-NOTED_HOLES_MAX) ?? []
   return {
@@ -75,6 +76,7 @@ export function storeNoteOf(
     takesBack,
     expiredBelow: store.expiredBelow,
     losses: logBreaks.losses,
+    ...(!missingLog.isEmpty && { skipped: missingLog.noted }),
     ...(holes.length > 0 && { holes: holes.map(({ from, storeMs, to }) => [from, to, storeMs]) }),
   }
 }

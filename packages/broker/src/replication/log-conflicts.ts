@@ -10,7 +10,6 @@ import {
   type HaVerdict,
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { MissingLog } from '../persist/missing-log.ts'
 import { countPart, uncountedPart } from './log-part.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
 import { hasExpired, type Shortening } from './shortening/plan-shortening.ts'
@@ -29,7 +28,6 @@ export const OUTDATED_MASTER: Shortening = { cause: 'behind', expiredBelow: 0, i
 export interface LogConflictsDeps extends LogOwners {
   clock: Clock
   log: Logger
-  missingLog: Pick<MissingLog, 'keepOnly'>
   /** See StartDeps. */
   restart: (shortening?: Shortening) => void
   /** See RecordCopies.agreesAfterRepair. */
@@ -109,6 +107,7 @@ export class LogConflicts {
     logBreaks.adoptRewinds(master?.losses ?? [], appended)
     logBreaks.adopt(master?.losses ?? [], from)
     missingLog.keepOnly({ from: master?.expiredBelow ?? 0, to: masterStart }, store)
+    missingLog.adopt(master?.skipped ?? [], store)
     replicaState.compared('copied')
     // The same record can be damaged again.
     this.checkedAt = -1

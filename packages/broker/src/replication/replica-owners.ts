@@ -1,5 +1,6 @@
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { MissingLog } from '../persist/missing-log.ts'
 import type { LogBreaks } from '../position/log-breaks.ts'
 import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import type { MessageRequestModes } from '../subscription/message-request-modes.ts'
@@ -25,6 +26,7 @@ export interface ReplicaOwners extends MetadataOwners {
   store: MessageStore
   identity: StoreIdentity
   logBreaks: LogBreaks
+  missingLog: MissingLog
   replicaState: ReplicaState
   slaveOffsets: SlaveOffsets
 }

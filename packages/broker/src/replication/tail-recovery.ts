@@ -149,6 +149,7 @@ export class TailRecovery {
     const source = this.tableSource(survey)
     if (source !== null) await this.copyTables(source)
     if (this.hasCopied) this.copyLosses()
+    if (this.hasCopied || source !== null) this.copySkips()
     const madeNoProgress = pending !== null && this.hasMetLonger && !this.hasCopied
     return await this.finish(missing, !madeNoProgress && config.values.haTakeBackTimeout > 0)
   }
@@ -223,6 +224,12 @@ export class TailRecovery {
   /** Consumers can still return with positions from before a loss that only the slaves remember. */
   private copyLosses(): void {
     for (const { store } of this.held) this.deps.logBreaks.adopt(store?.losses ?? [], this.startEnd)
+  }
+
+  /** The offsets of a slave can be past messages that were missing, and that this master has now or may get. */
+  private copySkips(): void {
+    const { missingLog, store } = this.deps
+    for (const slave of this.held) missingLog.adopt(slave.store?.skipped ?? [], store)
   }
 
   private lostTail(plan: TailRecoveryPlan, damage: TailRepair): TailFetcher {

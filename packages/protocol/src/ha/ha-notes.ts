@@ -22,6 +22,8 @@ export interface HaStoreNote {
   readonly losses?: readonly HaLoss[]
   /** The last parts of this side's log that read as hole records, each as start, end and store time. */
   readonly holes?: readonly (readonly [from: number, to: number, storeMs: number])[]
+  /** The parts of the log that consumers may have skipped because no broker had them, each as start and end. */
+  readonly skipped?: readonly (readonly [from: number, to: number])[]
 }
 
 export type HaLoss = readonly [position: number, atMs: number, isFork: number]
@@ -65,6 +67,7 @@ export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
     holes,
     losses,
     replicaSetId = null,
+    skipped,
     storeId,
     takesBack,
   } = membersOf(payload.toString())
@@ -76,6 +79,7 @@ export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
     ...(isOffset(expiredBelow) && { expiredBelow }),
     ...(Array.isArray(losses) && { losses: losses.filter(isTriple) }),
     ...(Array.isArray(holes) && { holes: holes.filter(isTriple) }),
+    ...(Array.isArray(skipped) && { skipped: skipped.filter(isPair) }),
   }
 }
 
@@ -101,6 +105,10 @@ export function membersOf(json: string): Record<string, unknown> {
   } catch {
     return {}
   }
+}
+
+function isPair(value: unknown): value is readonly [number, number] {
+  return Array.isArray(value) && value.length === 2 && value.every(isOffset)
 }
 
 function isTriple(value: unknown): value is readonly [number, number, number] {
