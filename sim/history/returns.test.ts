@@ -79,3 +79,21 @@ describe('a former leader does not vouch for a position that it served before me
     seed: 119948,
   })
 })
+
+describe('consumers are rewound although the broker that knew of their skip has not kept the messages', () => {
+  history(
+    'single+standby',
+    'skipped',
+    ['put back the older commitlog of b0', 'switch to b with loss'],
+    { seed: 2000026 },
+  )
+  history('async', 'skipped', ['promote a1', 'give a1 an empty volume'], { seed: 2000138 })
+  history('async', 'unmounted', ['stop a1', 'mount the log of a1', 'send', 'promote a1'], {
+    seed: 2000483,
+    keepsMaster: false,
+  })
+})
+
+describe('a starting master does not take the offset that a consumer has committed to its slave in spite of a rewind', () => {
+  history('async', 'skipped', ['mount the log of a0', 'stop a0', 'consume'], { seed: 2000105 })
+})

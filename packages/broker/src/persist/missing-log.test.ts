@@ -108,3 +108,11 @@ for (const hasLed of [false, true]) {
     equal(missingLog.isEmpty, !hasLed)
   })
 }
+
+test('a note has the last ranges, and one that spans the others', async () => {
+  const { missingLog, store } = (await withoutLog()).master.services
+  missingLog.keepOnly({ from: 0, to: 0 })
+  const ranges = Array.from({ length: 20 }, (_, at) => [100 * at, 100 * at + 10] as const)
+  for (const _ of [1, 2]) missingLog.adopt(ranges, store)
+  deepEqual(missingLog.noted, [[0, 310], ...ranges.slice(4)])
+})

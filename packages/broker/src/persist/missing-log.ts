@@ -161,15 +161,13 @@ export class MissingLog {
   }
 
   /**
-   * A replica keeps its ranges in case it is promoted, but only those that it could not repair, and the part within
-   * `lacking`, which its master lacks. If consumers have skipped the rest, the master has rewound them or names it: see `adopt`.
+   * A replica keeps its returned ranges in case it is promoted, but only the part that its master lacks. Consumers
+   * have not skipped the rest, or the master has rewound them, or it still names them: see `adopt`.
    */
-  keepOnly(lacking: LogRange, store: LogExtent): void {
-    const inLog = { from: store.minPhysicalOffset, to: Number.POSITIVE_INFINITY }
-    const left = this.ranges.flatMap((range) => {
-      const isUnrepaired = common(range, inLog).some((part) => lacks(store, part))
-      return isUnrepaired ? range : common(range, lacking)
-    })
+  keepOnly(lacking: LogRange): void {
+    const left = this.ranges
+      .map(({ from, to }) => ({ from: Math.max(from, lacking.from), to: Math.min(to, lacking.to) }))
+      .filter(({ from, to }) => from < to)
     if (JSON.stringify(left) !== JSON.stringify(this.ranges)) this.save(left)
   }
 
@@ -301,12 +299,6 @@ export class MissingLog {
       'The progress from before the loss of commit log files could not be saved or restored; if the files return, skipped messages stay skipped',
     )
   }
-}
-
-/** Returns the intersection of two ranges, if there is one. */
-function common(a: LogRange, b: LogRange): LogRange[] {
-  const [from, to] = [Math.max(a.from, b.from), Math.min(a.to, b.to)]
-  return from < to ? [{ from, to }] : []
 }
 
 function lacks(store: LogExtent, range: LogRange): boolean {

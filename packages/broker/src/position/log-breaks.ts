@@ -170,6 +170,12 @@ export class LogBreaks implements PersistedTable {
     if (isMaster || kind === 'loss') this.all = bounded([...this.all, next])
   }
 
+  /** Whether a reader has not been seen at a valid position since the last fork. */
+  awaitsRewind(topic: string, name: string, queueId: number): boolean {
+    const passed = this.readers.get(topic, name)?.get(queueId)?.passed
+    return passed !== undefined && this.all.some(({ id, isFork }) => isFork === true && passed < id)
+  }
+
   /** Records that a reader is at a valid position. */
   pass(topic: string, name: string, queueId: number): void {
     const reader = this.readers.get(topic, name)?.get(queueId)

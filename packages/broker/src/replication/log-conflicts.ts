@@ -106,7 +106,7 @@ export class LogConflicts {
     const from = appended === minOffset ? 0 : appended + (replicaState.origin === 'copied' ? 0 : 1)
     logBreaks.adoptRewinds(master?.losses ?? [], appended)
     logBreaks.adopt(master?.losses ?? [], from)
-    missingLog.keepOnly({ from: master?.expiredBelow ?? 0, to: masterStart }, store)
+    missingLog.keepOnly({ from: master?.expiredBelow ?? 0, to: masterStart })
     missingLog.adopt(master?.skipped ?? [], store)
     replicaState.compared('copied')
     // The same record can be damaged again.

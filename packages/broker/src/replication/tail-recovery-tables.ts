@@ -179,7 +179,7 @@ function mergeOffsets(
   { isReplaced, rewoundTo }: Merge,
   isStale: (topic: string) => boolean,
 ): void {
-  const { offsets, repairs } = owners
+  const { logBreaks, offsets, repairs } = owners
   const entries = offsetEntries(offsetTable)
   if (isReplaced)
     return offsets.replaceAll(rewoundTo === null ? entries : atMostOwn(owners, entries), null)
@@ -195,7 +195,12 @@ function mergeOffsets(
   const higher = entries.flatMap(({ group, offsets: theirs, topic }) => {
     if (isStale(topic)) return []
     const own = new Map(isDamaged ? [] : offsets.entryOf(group, topic)[0]?.offsets)
-    const ahead = [...theirs].filter(([queueId, offset]) => offset > (own.get(queueId) ?? -1))
+    // A consumer that has missed a rewind can have committed to the slave, which later hands that offset over for a check.
+    const isRewound = (queueId: number): boolean =>
+      own.has(queueId) && logBreaks.awaitsRewind(topic, group, queueId)
+    const ahead = [...theirs].filter(
+      ([queueId, offset]) => offset > (own.get(queueId) ?? -1) && !isRewound(queueId),
+    )
     return [{ group, topic, offsets: ahead }]
   })
   offsets.merge(higher)
