@@ -1,3 +1,4 @@
+import { holeEndOf } from '../commit-log/hole-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import type { LogScan } from '../read/log-scan.ts'
 import type { RepairQueue } from '../repair/repair-queue.ts'
@@ -32,8 +33,14 @@ export class LogScrub implements ScrubbedLog {
   }
 
   async step(from: number, to: number, pace: Pace): Promise<number> {
-    const { audit, scan } = this.deps
-    const intactEnd = await scan.step(from, to, audit.visit)
+    const { audit, repairs, scan } = this.deps
+    const intactEnd = await scan.step(from, to, (buffer, view) => {
+      audit.visit(buffer, view)
+      // A file that was put back can have a hole record in a part that has been repaired since.
+      const holeEnd = holeEndOf(buffer, view)
+      if (holeEnd >= 0 && !repairs.overlaps(view.physicalOffset, holeEnd))
+        repairs.report(view.physicalOffset, holeEnd)
+    })
     const next = intactEnd > from ? intactEnd : await this.skipDamage(from, to, pace)
     await audit.compare(next >= to)
     this.reached = next
