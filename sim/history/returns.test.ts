@@ -97,3 +97,13 @@ describe('consumers are rewound although the broker that knew of their skip has 
 describe('a starting master does not take the offset that a consumer has committed to its slave in spite of a rewind', () => {
   history('async', 'skipped', ['mount the log of a0', 'stop a0', 'consume'], { seed: 2000105 })
 })
+
+describe('a master that has lost config/ learns of its own rewind from its slave', () => {
+  history('async', 'skipped', ['mount the log of a0', 'delete config of a0'], { seed: 2001110 })
+})
+
+describe('the scrub finds a hole record that has returned in place of a repaired message', () => {
+  history('raft', 'skipped', ['give a1 an empty volume', 'kill a1', 'unmount the log of a1'], {
+    seed: 2000292,
+  })
+})

@@ -226,10 +226,13 @@ export class TailRecovery {
     for (const { store } of this.held) this.deps.logBreaks.adopt(store?.losses ?? [], this.startEnd)
   }
 
-  /** The offsets of a slave can be past messages that were missing, and that this master has now or may get. */
+  /** Consumers can be past messages that were missing, and only a slave may remember that or the rewind that followed. */
   private copySkips(): void {
-    const { missingLog, store } = this.deps
-    for (const slave of this.held) missingLog.adopt(slave.store?.skipped ?? [], store)
+    const { logBreaks, missingLog, store } = this.deps
+    for (const slave of this.held) {
+      missingLog.adopt(slave.store?.skipped ?? [], store)
+      logBreaks.adoptForks(slave.store?.losses ?? [], store.minPhysicalOffset)
+    }
   }
 
   private lostTail(plan: TailRecoveryPlan, damage: TailRepair): TailFetcher {
