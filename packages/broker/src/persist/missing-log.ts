@@ -200,7 +200,7 @@ export class MissingLog {
     if (!this.overlaps(range)) this.saveWithoutProgress([...this.ranges, range], store)
   }
 
-  /** Adds the ranges that another broker of the replica set has `noted`. Whichever serves must rewind the same consumers. */
+  /** Adds the ranges that another replica has `noted`. Whichever copy serves must rewind the same consumers. */
   adopt(noted: NotedRanges, store: QueueList): void {
     const added = noted
       .filter(

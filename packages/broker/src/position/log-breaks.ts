@@ -82,7 +82,7 @@ export class LogBreaks implements PersistedTable {
     this.onChange()
   }
 
-  /** What this process has served before a fork may have had gaps, and no longer vouches for a position. */
+  /** The offsets that this process has served before a fork may have had gaps, so they prove no position. */
   private forgetServed(): void {
     for (const one of this.allReaders()) [one.from, one.to] = [-1, -1]
   }
