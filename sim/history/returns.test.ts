@@ -107,3 +107,12 @@ describe('the scrub finds a hole record that has returned in place of a repaired
     seed: 2000292,
   })
 })
+
+describe('a promoted slave does not keep the offset of a consumer that has missed the rewind', () => {
+  history('async', 'skipped', ['mount the log of a0', 'stop a0', 'consume', 'promote a1'])
+})
+
+describe('a slave drops the offsets that it accepted before it learned of a rewind', () => {
+  const steps = ['stop a0', 'consume', 'mount the log of a0', 'start a0', 'promote a1']
+  history('async', 'unmounted', steps)
+})

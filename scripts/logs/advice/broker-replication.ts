@@ -60,6 +60,8 @@ export const BROKER_REPLICATION_ADVICE: Readonly<Record<string, string>> = {
   raft_table_too_large:
     'Finish the rolling upgrade. Until then, do not transfer leadership to a member running the earlier version.',
   raft_tables_save_failed: `${CHECK_DISK} Commit log files with unsaved metadata changes are retained until a save succeeds.`,
+  replica_offsets_not_lowered:
+    'Check the disk. If you promote this slave within a minute, reset the offsets of its consumer groups.',
   replica_offset_dropped:
     'Expected if the topic or group was deleted. Otherwise create it on the master, and expect messages below `commitOffset` to be redelivered.',
   topic_recovery_failed: `${CHECK_DISK} Then restart the broker, or create the missing topics with \`apogee topic create\`.`,

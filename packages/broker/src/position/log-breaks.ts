@@ -133,12 +133,15 @@ export class LogBreaks implements PersistedTable {
 
   /**
    * Records a master's forks before `end`, the end of this replica's log. A master that rewinds its consumers over
-   * returned messages records a fork in a part of the log that its replicas have already copied.
+   * returned messages records a fork in a part of the log that its replicas have already copied. Calls `before` with the
+   * position of each new one.
    */
-  adoptRewinds(losses: readonly HaLoss[], end: number): void {
+  adoptRewinds(losses: readonly HaLoss[], end: number, before: (position: number) => void): void {
     for (const [position, atMs, isFork] of losses) {
       const isKnown = this.all.some((one) => one.isFork === true && Math.round(one.atMs) === atMs)
-      if (isFork === 1 && position < end && !isKnown) this.addFork(position, atMs)
+      if (isFork !== 1 || position >= end || isKnown) continue
+      before(position)
+      this.addFork(position, atMs)
     }
   }
 
@@ -170,9 +173,9 @@ export class LogBreaks implements PersistedTable {
     if (isMaster || kind === 'loss') this.all = bounded([...this.all, next])
   }
 
-  /** Whether a reader has not been seen at a valid position since the last fork. */
-  awaitsRewind(topic: string, name: string, queueId: number): boolean {
-    const passed = this.readers.get(topic, name)?.get(queueId)?.passed
+  /** Whether a reader has not been seen at a valid position since the last fork. `unknown`: `passed` of a new reader. */
+  awaitsRewind(topic: string, name: string, queueId: number, unknown?: number): boolean {
+    const passed = this.readers.get(topic, name)?.get(queueId)?.passed ?? unknown
     return passed !== undefined && this.all.some(({ id, isFork }) => isFork === true && passed < id)
   }
 

@@ -39,3 +39,9 @@ export function lowerLostOffsets(
     if (slaveOffsets.among(entries).length > 0) slaveOffsets.committed(group, topic, queueId, end)
   }
 }
+
+export function committedOffsets({ offsets }: Pick<LostOffsetsDeps, 'offsets'>): QueueOffset[] {
+  return [...offsets.all()].flatMap(({ group, offsets: queues, topic }) =>
+    [...queues.entries()].map(([queueId, offset]) => ({ group, topic, queueId, offset })),
+  )
+}

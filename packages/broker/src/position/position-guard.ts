@@ -178,7 +178,8 @@ export class PositionGuard {
   private isInLog(group: string, topic: string, queueId: number, offset: number): boolean {
     const { deleted, logBreaks, role } = this.deps
     if (this.isNewInRecreated(group, topic, queueId, offset)) return false
-    if (!role.isMaster && !role.isElected) return true
+    // A slave may be promoted, and would then trust the offset of a consumer that has missed its master's rewind.
+    if (!role.isMaster && !role.isElected) return !logBreaks.awaitsRewind(topic, group, queueId, 0)
     const last = logBreaks.all.at(-1)
     if (last === undefined && deleted.endOf(topic) === undefined) return true
     const reader = logBreaks.readers.get(topic, group)?.get(queueId)

@@ -10,6 +10,7 @@ import {
   type HaVerdict,
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { committedOffsets, lowerLostOffsets } from '../position/lost-offsets.ts'
 import { countPart, uncountedPart } from './log-part.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
 import { hasExpired, type Shortening } from './shortening/plan-shortening.ts'
@@ -104,7 +105,7 @@ export class LogConflicts {
     const { appended, minOffset } = store.replication
     // A former master skips a loss at the end of its own log, because it knows that nothing was lost there.
     const from = appended === minOffset ? 0 : appended + (replicaState.origin === 'copied' ? 0 : 1)
-    logBreaks.adoptRewinds(master?.losses ?? [], appended)
+    logBreaks.adoptRewinds(master?.losses ?? [], appended, (fork) => this.lowerOffsets(fork))
     logBreaks.adopt(master?.losses ?? [], from)
     missingLog.keepOnly({ from: master?.expiredBelow ?? 0, to: masterStart })
     missingLog.adopt(master?.skipped ?? [], store)
@@ -112,6 +113,19 @@ export class LogConflicts {
     // The same record can be damaged again.
     this.checkedAt = -1
     this.agreed(this.config.values.brokerId)
+  }
+
+  /** The next copy of the master's offsets raises those that are lowered too far. A standby accepts no commits. */
+  private lowerOffsets(fork: number): void {
+    if (this.deps.siteFile.isStandby) return
+    try {
+      lowerLostOffsets(this.deps, committedOffsets(this.deps), fork)
+    } catch (err) {
+      this.deps.log.error(
+        { event: 'replica_offsets_not_lowered', err },
+        'A consume queue is unreadable, so this slave keeps consumer offsets from before a rewind at its master',
+      )
+    }
   }
 
   readonly ofMaster: MasterConflicts = {

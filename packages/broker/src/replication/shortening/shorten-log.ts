@@ -6,7 +6,7 @@ import { discardClosedLog, type MessageStore, truncateClosedLog } from '@apogee/
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followFileSize } from '../../persist/file-sizes.ts'
 import type { TableRepairs } from '../../persist/table-repairs.ts'
-import { lowerLostOffsets } from '../../position/lost-offsets.ts'
+import { committedOffsets, lowerLostOffsets } from '../../position/lost-offsets.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import type { MetadataOwners, ReplicaOwners } from '../replica-owners.ts'
@@ -119,12 +119,6 @@ function fitTables(plan: ShorteningPlan, { end, role }: LogFacts, deps: Shorteni
       if (isSystemGroup(group)) offsets.removeTable(topic, group)
   }
   if (plan.dropsTables) discardTables(deps)
-}
-
-function committedOffsets({ offsets }: MetadataOwners): Parameters<typeof lowerLostOffsets>[1] {
-  return [...offsets.all()].flatMap(({ group, offsets: queues, topic }) =>
-    [...queues.entries()].map(([queueId, offset]) => ({ group, topic, queueId, offset })),
-  )
 }
 
 async function changeFiles(
