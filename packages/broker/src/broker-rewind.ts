@@ -48,11 +48,11 @@ export async function rewindProgress(
       const then = committed.get(`${topic}@${group}`)?.get(queueId) ?? start
       const first = firstSkipped(topic, queueId, Math.min(then, now) + lag) - lag
       if (!Number.isFinite(first)) continue
-      // A consumer can have skipped messages beyond its committed offset, so it is reset even if that offset stays.
+      // A consumer may have skipped messages beyond its committed offset, so reset it even if that offset is unchanged.
       if (!isSystem) offsets.assignResetOffset(topic, group, queueId, Math.min(first, now))
       else if (first < 0) queues.delete(queueId)
       else if (first < now) offsets.commitOffset(group, topic, queueId, first)
-      // A master forgets a pending reset when it restarts, but not a break.
+      // Also record the rewind in a log break, because a pending reset does not survive a restart of the master.
       if (!isSystem && first < now) logBreaks.rewindTo(store.positionOf(topic, queueId, first))
     }
   }
@@ -94,9 +94,9 @@ interface LeaderDeps {
 }
 
 /**
- * `rewindProgress` for a Raft leader whose services are stopped. It always records a break, because an earlier leader may
- * have served consumers that keep their own offsets. For the same reason, it rewinds groups that had no offset before the
- * loss. A range is kept for the next term unless the rewind is committed.
+ * Runs `rewindProgress` on a Raft leader whose services are stopped. It always records a log break, because an earlier
+ * leader may have served consumers that keep their own offsets. For the same reason, it rewinds groups that had no offset
+ * before the loss. If the rewind is not committed, the range stays in `missingLog` for the next term.
  */
 export function rewindAsLeader(
   base: BaseServices,
@@ -110,7 +110,7 @@ export function rewindAsLeader(
     requireLead()
     await rewindProgress(base, range, { ...saved, unknownStart: 0 }, log)
     requireLead()
-    // The break comes last, because it makes the other members forget the range.
+    // Record the break last, because the other members remove the range from their `missingLog` when they receive it.
     logBreaks.addFork(range.from, clock.wallMs())
     member.tables.restartSnapshot()
     const error = await files.logBreaks.saveSoon()

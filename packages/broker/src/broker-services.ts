@@ -234,7 +234,7 @@ async function groupChangeServices(
   const host = base.advertised.bornHost
   const fenceLog = new FenceLog({ ...base, clock: env.clock, log, host })
   const { store } = base
-  // A queue entry that recovery could not rebuild is held until the log is repaired.
+  // If recovery could not rebuild a consume queue entry, reading that entry waits until the log is repaired.
   const isHeld = (): boolean =>
     store.replication.awaitsRepair?.(0, store.maxPhysicalOffset) === true
   try {

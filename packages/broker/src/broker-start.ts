@@ -67,7 +67,7 @@ export async function runStart(
   return steps.result
 }
 
-/** Returns the finding of a table that no replica has repaired. */
+/** Returns the damage report's entry for a table, or undefined if the table is intact or has been repaired. */
 function damageOf({ store }: BaseServices, name: string): { isLost: boolean } | undefined {
   return store.damageReport.open.find(
     ({ file, kind }) => kind === 'table' && file?.endsWith(`/${name}.json`),
@@ -186,7 +186,10 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
     await this.repairLog('checksums')
   }
 
-  /** The queues of a recreated topic have the bounds of the deleted one, until the repair replaces their entries. */
+  /**
+   * Waits for the repair of the log if tail recovery has learned of a topic deletion from a slave. Until the repair
+   * replaces their entries, the queues of a recreated topic have the minimum and maximum offsets of the deleted topic.
+   */
   async repairRecreated(): Promise<void> {
     if (this.hasLearnedDeletions) await this.repairLog('deletion')
   }
@@ -208,7 +211,10 @@ class StartSteps implements Record<StartStep, () => Promise<void> | void> {
     if (boundOffsets(this.base.offsets, this.base.store)) this.markLoss()
   }
 
-  /** The lost breaks can be anywhere, so every running consumer continues from its committed offset. */
+  /**
+   * Records a fork at the start of the log, because the breaks that an outdated logBreaks.json lacks could be at any
+   * offset. Every running consumer then continues from its committed offset.
+   */
   recordLostBreaks(): void {
     const { logBreaks, store } = this.base
     logBreaks.addFork(store.minPhysicalOffset, this.deps.env.clock.wallMs())

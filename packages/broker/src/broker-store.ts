@@ -113,8 +113,8 @@ export function openStore(
     keepsApacheMark,
     deletedEnd: (topic) => memory.deleted.endOf(topic),
     ...missingLog.hooks(isMaster || isRaft, () => isReplicated(role())),
-    // An acknowledgement ends the wait for a slave that is down, but that slave may have a copy. Any replica can become
-    // the master, so each must fetch files that return on another one.
+    // On a master, acknowledgedLosses ends the wait for a slave that is down, but that slave may still have a copy. Any
+    // replica can become the master, so it must always fetch lost files that reappear on another broker.
     mayReturn: (offset) => !isMaster || isAcknowledged(config.values.acknowledgedLosses, offset),
     ...raftHooks,
   })

@@ -122,7 +122,7 @@ const TABLES: { readonly [Name in keyof AllOwners]: Table<AllOwners[Name]> } = {
   lastBackup: { format: (table) => table, watch: byProperty },
   logBreaks: {
     format: (table) => table,
-    // The replaced file may have recorded a loss that some consumers have yet to notice.
+    // An older copy has replaced the file. The newer one may have recorded a loss for which consumers still need a rewind.
     loaded: (breaks, { outcome }) => {
       if (outcome?.state === 'reverted') breaks.markLoss()
     },

@@ -142,7 +142,7 @@ async function viewMessage(
   return count ? { ...answer, fields: new Map([['duplicates', String(count)]]) } : answer
 }
 
-/** Answers a replica that repairs a range of its log, which can differ from this one from `sharedEnd` on. */
+/** Answers a replica that is repairing a range of its log. The two logs may differ from `sharedEnd` on. */
 async function copyRange(
   { siteFile, store }: QueryMessageDeps,
   from: number,

@@ -41,7 +41,7 @@ test('a group that has skipped missing messages is rewound once when they return
   equal(master.simHost.disk.exists(SAVED), false)
 })
 
-test('a consumer that has not committed its skip is reset to its committed offset', async () => {
+test('a consumer that skipped messages without committing is reset to its committed offset', async () => {
   const { cluster, master } = await withoutLog()
   await cluster.commit(master, 'slow', 'orders', 1)
   await master.stop()
@@ -78,7 +78,7 @@ test('a log that is still missing is reported by every start, until it returns',
   deepEqual(reported(), [])
 })
 
-test('a repaired range that a Raft leader has dealt with restarts no services', async () => {
+test('a repaired range does not restart the services once a Raft leader has rewound it', async () => {
   const { missingLog } = (await withoutLog()).master.services
   let restarts = 0
   missingLog.whenReturned(() => restarts++)
@@ -97,7 +97,7 @@ test('a follower remembers the part of a range that is still missing after a rew
 })
 
 for (const hasLed of [false, true]) {
-  test(`a follower forgets a rewound range when it has repaired it, unless it has led; led: ${hasLed}`, async () => {
+  test(`a follower forgets a rewound range after the repair, unless it was leader meanwhile; was leader: ${hasLed}`, async () => {
     const { missingLog, store } = (await withoutLog()).master.services
     const extent = { ...WHOLE, minPhysicalOffset: store.minPhysicalOffset }
     missingLog.rewoundTo(0, extent)
@@ -109,7 +109,7 @@ for (const hasLed of [false, true]) {
   })
 }
 
-test('a note has the last ranges, and one that spans the others', async () => {
+test('replicas are sent the last 16 missing ranges, and one range that spans all earlier ones', async () => {
   const { missingLog, store } = (await withoutLog()).master.services
   missingLog.keepOnly({ from: 0, to: 0 })
   const ranges = Array.from({ length: 20 }, (_, at) => [100 * at, 100 * at + 10] as const)

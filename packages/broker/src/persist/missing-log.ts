@@ -13,9 +13,9 @@ import { decodeTable } from './tables.ts'
 const TABLES = ['consumerOffset', 'delayOffset', 'timerProgress'] as const
 /** The newest ranges are kept. */
 const RANGES_MAX = 256
-/** A note must fit HA_NOTE_MAX. */
+/** Limits the ranges in an HaStoreNote, which must not exceed HA_NOTE_MAX bytes. */
 const NOTED_MAX = 16
-/** A range that has returned can begin with damaged records. */
+/** How many damaged parts `firstRecordIn` skips, because a range that has returned can begin with damaged records. */
 const DAMAGE_SKIPS_MAX = 8
 
 export interface LogRange {
@@ -53,7 +53,7 @@ export class MissingLog {
   private readonly broadcasts = new Map<string, QueuePosition>()
   /** The saved consumer offsets; null until `hadOffset` needs them. */
   private savedOffsets: ConsumerOffsetSerializeWrapper['offsetTable'] | null = null
-  /** The arguments of `rewoundTo` for the parts that this member has not repaired yet. */
+  /** The arguments of each `rewoundTo` call that must be repeated once this Raft member has repaired the range. */
   private readonly rewound = new Map<number, LogExtent>()
 
   constructor(root: string, deps: MissingLog['deps']) {
@@ -72,7 +72,7 @@ export class MissingLog {
     return this.ranges.length === 0
   }
 
-  /** The ranges, in the form in which a broker sends them to its replicas. The first ones are joined if there are many. */
+  /** The ranges as a broker sends them to its replicas. All but the last NOTED_MAX are merged into one range. */
   get noted(): NotedRanges {
     const last = this.ranges.toSorted((a, b) => a.from - b.from)
     const first = last.splice(0, Math.max(0, last.length - NOTED_MAX))
@@ -108,7 +108,10 @@ export class MissingLog {
     }
   }
 
-  /** Calls `restart` when a repair has brought a range back, because `takeReturned` must precede a master's services. */
+  /**
+   * Calls `restart` when a repair has restored a missing range. The master's services must then be restarted, because
+   * `takeReturned` must run before they start.
+   */
   whenReturned(restart: () => void): void {
     this.onReturn = restart
     if (this.hasReturned && !this.isEmpty) restart()
@@ -127,7 +130,7 @@ export class MissingLog {
     return this.savedOffsets.get(`${topic}@${group}`)?.has(queueId) === true
   }
 
-  /** Records that a broadcast consumer, or a group without a saved offset, is moved on from `offset`. */
+  /** Records that a broadcast consumer, or a group without a saved offset, may have skipped messages from `offset` on. */
   broadcastSkips(topic: string, queueId: number, offset: number): void {
     const key = `${queueId} ${topic}`
     if (this.isEmpty || offset >= (this.broadcasts.get(key)?.[2] ?? Infinity)) return
@@ -153,7 +156,7 @@ export class MissingLog {
     if (joined.some(isNew)) this.save([...this.ranges, ...joined.filter(isNew)].slice(-RANGES_MAX))
   }
 
-  /** Forgets the ranges that retention has passed. */
+  /** Removes the ranges that have expired. */
   expire(logStart: number): void {
     const start = this.formerStart(logStart)
     const left = this.ranges.filter(({ to }) => to > start)
@@ -161,8 +164,9 @@ export class MissingLog {
   }
 
   /**
-   * A replica keeps its returned ranges in case it is promoted, but only the part that its master lacks. Consumers
-   * have not skipped the rest, or the master has rewound them, or it still names them: see `adopt`.
+   * Reduces the ranges to their overlap with `lacking`, the part of the log that the master lacks. A replica needs that
+   * part for a rewind in case it is promoted. For the rest, either no consumer has skipped it, or the master has already
+   * rewound the consumers, or the master still reports the range and `adopt` adds it again.
    */
   keepOnly(lacking: LogRange): void {
     const left = this.ranges
@@ -172,8 +176,9 @@ export class MissingLog {
   }
 
   /**
-   * A Raft leader has rewound the group to `position`. The missing part from there on is forgotten once this member has it
-   * too. If the member leads before that, consumers skip the part again, and need another rewind.
+   * Handles a Raft leader's rewind to the log offset `position`. The missing range from that offset on is removed once this
+   * member has its records too. If this member becomes the leader before then, consumers skip the range again and need
+   * another rewind.
    */
   rewoundTo(position: number, store: LogExtent): void {
     let end = position
@@ -193,14 +198,14 @@ export class MissingLog {
   }
 
   /**
-   * Adds a range that has returned on a replica, or whose record was lost with config/. Any consumer may then have skipped
-   * its messages.
+   * Adds a range that has returned on a replica, or whose entry in missingLog.json was lost with config/. The progress from
+   * before the loss is unknown, so any consumer may have skipped the range's messages.
    */
   addReturned(range: LogRange, store: QueueList): void {
     if (!this.overlaps(range)) this.saveWithoutProgress([...this.ranges, range], store)
   }
 
-  /** Adds the ranges that another replica has `noted`. Whichever copy serves must rewind the same consumers. */
+  /** Adds another replica's `noted` ranges, so that the same consumers are rewound whichever replica is the master. */
   adopt(noted: NotedRanges, store: QueueList): void {
     const added = noted
       .filter(
@@ -211,7 +216,10 @@ export class MissingLog {
       this.saveWithoutProgress([...this.ranges, ...added].slice(-RANGES_MAX), store)
   }
 
-  /** For a promoted replica, whose master may have skipped messages before the replica saved the progress. */
+  /**
+   * Discards the saved progress when a replica is promoted. Consumers may already have skipped messages on the former
+   * master by the time this replica saved that progress.
+   */
   forgetProgress(store: QueueList): void {
     if (!this.isEmpty) this.saveWithoutProgress(this.ranges, store)
   }

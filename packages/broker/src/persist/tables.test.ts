@@ -365,7 +365,7 @@ test('a large table is written in slices, and others run between them', () => {
   ok(turns > 5, `${turns}`)
 })
 
-test('the progress of delayed messages reports a rewind at its first save and after it moves back', () => {
+test('the delay table reports a rewind at its first save and whenever its progress moves back', () => {
   let offsets = new Map([[1, 5]])
   const { takeRewind } = delayTable({ offsets: () => offsets } as never)
   const after = (...rows: [number, number][]): boolean => {
@@ -376,7 +376,7 @@ test('the progress of delayed messages reports a rewind at its first save and af
   deepEqual(rewinds, [true, false, true, true])
 })
 
-test('the progress of timer messages reports a rewind at its first save and after it moves back', () => {
+test('the timer table reports a rewind at its first save and whenever its progress moves back', () => {
   const progress = new TimerProgress()
   const { takeRewind } = timerTable({ progress } as never)
   const after = (from: number, dueMs: number): boolean => {

@@ -141,7 +141,10 @@ export function offsetEntries(
   })
 }
 
-/** Returns a `takeRewind` that compares the progress with that of its last call. The first call returns true. */
+/**
+ * Returns a `takeRewind` function, which returns true on its first call and whenever the progress has moved back since its
+ * previous call.
+ */
 function rewindCheck<T>(read: () => T, stillHolds: (before: T, now: T) => boolean): () => boolean {
   let last: T | null = null
   return () => {

@@ -10,7 +10,7 @@ test('the position of the first loss is kept however many losses follow', () => 
   deepEqual(breaks.all[0], { id: 25, position: 100, atMs: 25, kind: 'loss', isFork: true })
 })
 
-test("a standby's fork is adopted once, unless a loss covers it or it is at the start of the log", () => {
+test("a standby's fork is adopted once, unless it is at the log start or at or after a known loss", () => {
   const breaks = new LogBreaks()
   breaks.started({ position: 500, atMs: 1, kind: 'loss' }, null, true)
   const positions = (): number[] => breaks.all.map(({ position }) => position)

@@ -5,7 +5,7 @@ import { piecewiseText, writeRows } from '../persist/table-text.ts'
 import type { PersistedTable } from '../persist/tables.ts'
 
 const BREAKS_MAX = 16
-/** The file has this text between `apogee restore` and the first start. */
+/** logBreaks.json contains this text from `apogee restore` until the first start of the broker. */
 export const RESTORED_MARK = '"lockId":"restored"'
 
 /** A start of the broker. Consumers may have read messages after `position` that this log does not have. */
@@ -21,7 +21,10 @@ export interface LogBreak {
   readonly kind: 'loss' | 'kill' | 'unknown'
   /** Set for the first start after `apogee restore`. */
   readonly isRestore?: true
-  /** Set for a resolved divergence, and when skipped messages return. An offset beyond `position` then proves nothing. */
+  /**
+   * Set for a resolved divergence, and when skipped messages return to the log. A committed offset beyond `position` then
+   * does not prove that the group has consumed the messages before that offset.
+   */
   readonly isFork?: true
   /** Set for the first term of a Raft group after all of its members may have restarted. */
   readonly isGroupStart?: true
@@ -82,7 +85,7 @@ export class LogBreaks implements PersistedTable {
     this.onChange()
   }
 
-  /** The offsets that this process has served before a fork may have had gaps, so they prove no position. */
+  /** Clears each reader's served range. A range from before a fork may have gaps, so it cannot validate a position. */
   private forgetServed(): void {
     for (const one of this.allReaders()) [one.from, one.to] = [-1, -1]
   }
@@ -122,7 +125,10 @@ export class LogBreaks implements PersistedTable {
     return losses.map(({ atMs, isFork, position }) => [position, Math.round(atMs), isFork ? 1 : 0])
   }
 
-  /** Records the losses of another copy of the log from `from` on. Whichever copy serves must rewind the same consumers. */
+  /**
+   * Records the losses that another replica reports at or after the log offset `from`, so that the same consumers are
+   * rewound whichever replica is the master.
+   */
   adopt(losses: readonly HaLoss[], from: number): void {
     for (const [position, atMs, isFork] of losses) {
       if (position < from || this.all.some((one) => Math.round(one.atMs) === atMs)) continue
@@ -132,9 +138,9 @@ export class LogBreaks implements PersistedTable {
   }
 
   /**
-   * Records a master's forks before `end`, the end of this replica's log. A master that rewinds its consumers over
-   * returned messages records a fork in a part of the log that its replicas have already copied. Calls `before` with the
-   * position of each new one.
+   * Records the master's forks that lie before `end`, the end of this replica's log. When skipped messages return, the
+   * master rewinds its consumers and records a fork in a part of the log that its replicas have already copied. Calls
+   * `before` with the position of each new fork before recording it.
    */
   adoptRewinds(losses: readonly HaLoss[], end: number, before: (position: number) => void): void {
     for (const [position, atMs, isFork] of losses) {
@@ -146,17 +152,18 @@ export class LogBreaks implements PersistedTable {
   }
 
   /**
-   * Records the forks at which a standby has given up messages, unless a loss here covers them. Consumers may have read
-   * those messages from an earlier master, whose store had the only record of that loss.
+   * Records the forks at which a standby has discarded messages, unless this broker has a loss at or before the same
+   * offset. Consumers may have read those messages from an earlier master, and only that master's store had recorded the
+   * loss.
    */
   adoptForks(losses: readonly HaLoss[], logStart: number): void {
     const isCovered = (position: number): boolean =>
       this.all.some((one) => one.kind === 'loss' && one.position <= position)
     const forks = losses.filter(([position, , isFork]) => isFork === 1 && !isCovered(position))
     const last = this.all.at(-1)
-    // A standby that has given up its whole log says nothing about where the logs differed.
+    // Ignore a fork at the log start: the standby discarded its whole log, which does not show where the logs diverged.
     this.adopt(forks, logStart + 1)
-    // A fork supersedes the break of this start.
+    // An adopted fork replaces the break of this broker's start as the current break.
     if (this.all.at(-1) !== last && this.current !== null) this.current = this.all.at(-1)!
   }
 
@@ -173,7 +180,10 @@ export class LogBreaks implements PersistedTable {
     if (isMaster || kind === 'loss') this.all = bounded([...this.all, next])
   }
 
-  /** Whether a reader has not been seen at a valid position since the last fork. `unknown`: `passed` of a new reader. */
+  /**
+   * Whether a reader has not been seen at a valid position since the last fork. For a reader that is not tracked, `unknown`
+   * is used as its `passed` value; without `unknown`, the result is false.
+   */
   awaitsRewind(topic: string, name: string, queueId: number, unknown?: number): boolean {
     const passed = this.readers.get(topic, name)?.get(queueId)?.passed ?? unknown
     return passed !== undefined && this.all.some(({ id, isFork }) => isFork === true && passed < id)

@@ -9,7 +9,7 @@ export function offsetAt(
 ): number {
   let low = store.minOffset(topic, queueId)
   let high = position === 0 ? low : store.maxOffset(topic, queueId)
-  // A queue that is being rebuilt cannot be read.
+  // Return without reading the queue, because reads fail while a queue is being rebuilt.
   if (position >= store.maxPhysicalOffset) return high
   // The first probe is the newest message, which usually decides.
   for (let at = high - 1; low < high; at = Math.floor((low + high) / 2)) {

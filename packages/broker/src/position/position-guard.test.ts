@@ -72,7 +72,7 @@ test('a restore is remembered over restarts, for commits and for groups that the
   equal(await movedTo(pair, 8, { consumerGroup: 'all' }), 4)
 })
 
-test('a lite pull consumer is rewound when a master and its slave may both be snapshots', async () => {
+test('a lite pull consumer is rewound if master and slave may both be restored from snapshots', async () => {
   const pair = await new ReplicaPair(2).start()
   const { cluster, master } = pair
   await cluster.fill(master, 'orders', 4)

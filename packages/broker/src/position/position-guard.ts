@@ -178,12 +178,14 @@ export class PositionGuard {
   private isInLog(group: string, topic: string, queueId: number, offset: number): boolean {
     const { deleted, logBreaks, role } = this.deps
     if (this.isNewInRecreated(group, topic, queueId, offset)) return false
-    // A slave may be promoted, and would then trust the offset of a consumer that has missed its master's rewind.
+    // A slave must check a consumer that has missed its master's rewind. Otherwise it would trust that consumer's offset
+    // after a promotion.
     if (!role.isMaster && !role.isElected) return !logBreaks.awaitsRewind(topic, group, queueId, 0)
     const last = logBreaks.all.at(-1)
     if (last === undefined && deleted.endOf(topic) === undefined) return true
     const reader = logBreaks.readers.get(topic, group)?.get(queueId)
-    // A Raft group has no break for its first start, so `mayBeFromStaleSlave` needs a way in.
+    // A Raft group records no break at its first start. Return false for an offset that this member has not served, so that
+    // the position still reaches `mayBeFromStaleSlave`.
     if (last === undefined) return offset <= (reader?.to ?? -1) || !role.isElected
     return reader?.passed === last.id && offset <= reader.to && !this.isByHost(group)
   }
@@ -313,7 +315,8 @@ export class PositionGuard {
         consumers.get(group)?.isBroadcasting === true ||
         offsets.queryOffset(group, topic, queueId) < 0
       const maySkip = store.lacksRecords || offset < store.minOffset(topic, queueId)
-      // The broker stores a new group's start as its offset, which the table from before the loss lacks.
+      // The broker commits a new group's starting offset, so the group can have an offset now although the table saved
+      // before the loss has none.
       if (maySkip && (hasNoOffset || !missingLog.hadOffset(group, topic, queueId)))
         missingLog.broadcastSkips(topic, queueId, offset)
     }
@@ -333,7 +336,7 @@ export class PositionGuard {
   /** See SERVED_FIELD. */
   servedRange(group: string, topic: string, queueId: number, deletedAt: number): string {
     const { deleted, logBreaks, store } = this.deps
-    // Until this broker has applied the deletion, it serves the offsets of the deleted topic.
+    // Report no range until this broker has applied the deletion, because its served offsets belong to the deleted topic.
     if (deletedAt > Math.max(deleted.endOf(topic) ?? 0, store.minPhysicalOffset)) return '-1,-1'
     const { from = -1, to = -1 } = logBreaks.readers.get(topic, group)?.get(queueId) ?? {}
     return `${from},${to}`
@@ -373,13 +376,14 @@ export class PositionGuard {
     if (deletedAt === undefined) return false
     const isPush = this.isPush(position)
     if (!isPush && !isLite(position.request)) return false
-    // Other consumers may seek, so only their first pull is doubted.
+    // Lite pull consumers may seek, so only their first pull is checked.
     const hasPulled = role.isElected ? reader.to >= 0 : reader.passed === logBreaks.current?.id
     if (!isPush && hasPulled) return false
     const replicas = replicaState.standingAt(deletedAt)
-    // Without an offset, the consumer would receive the whole topic again, so more evidence is needed.
+    // A group without a committed offset would receive the whole topic again, so require a replica known to be behind.
     if (committed <= 0) return replicas === 'behind'
-    // A slave can have caught up under an earlier master process, before the consumer returned.
+    // A slave may have served the old messages and then caught up before this master process started. It would not count as
+    // behind, although the consumer returns only now.
     const isEarlier = role.hasReplicas && deletedAt <= (logBreaks.current?.position ?? -1)
     return replicas !== 'beyond' || isEarlier
   }
@@ -409,7 +413,7 @@ export class PositionGuard {
   /** Whether the position comes from a push or lite pull consumer that may have run since before the break. */
   private mayPredate({ atMs }: LogBreak, position: Position): boolean {
     const { request } = position
-    // Lite pull consumers commit in the background, and a follower's question about a pull counts as such a commit.
+    // Lite pull consumers commit in the background. A follower's request to check a pull is treated as such a commit.
     if (typeof request === 'string') return request !== 'commit'
     return isLite(request) ? request.subVersion < atMs : this.isPush(position)
   }

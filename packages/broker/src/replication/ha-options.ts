@@ -20,7 +20,7 @@ const CONNECTIONS_MAX = 64
 const HANDSHAKE_TIMEOUT_MS = 5000
 /** How long after a lost connection a slave tries again. */
 const RETRY_MS = 1000
-/** A comparison begins at the end of the logs, and a note must fit HA_NOTE_MAX. */
+/** An HaStoreNote must fit in HA_NOTE_MAX bytes. It lists only the last holes, because logs are compared from their end. */
 const NOTED_HOLES_MAX = 32
 
 /** Returns the options of a master's replication port. */

@@ -55,7 +55,8 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
           conflicts.agreed(brokerId)
           return saveFollower(brokerId, logEnd, deps)
         },
-        // Commits rarely change the version, and a repair must tell that later saves are newer than that slave's table.
+        // Offset commits rarely change the table's version. Raise it when a slave disconnects, so that a table repair can
+        // tell that later saves are newer than that slave's copy.
         onLeaves: () => deps.offsets.dataVersion.next(),
       },
     )

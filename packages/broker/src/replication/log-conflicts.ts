@@ -115,7 +115,10 @@ export class LogConflicts {
     this.agreed(this.config.values.brokerId)
   }
 
-  /** The next copy of the master's offsets raises those that are lowered too far. A standby accepts no commits. */
+  /**
+   * Lowers the committed offsets to the fork. If that lowers one too far, the next sync of the master's offsets raises it
+   * again. Does nothing on a standby, which accepts no commits.
+   */
   private lowerOffsets(fork: number): void {
     if (this.deps.siteFile.isStandby) return
     try {

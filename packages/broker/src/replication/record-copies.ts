@@ -32,7 +32,7 @@ const SLAVES_MAX = 8
 
 type Answer = Pick<Response, 'body' | 'code' | 'fields' | 'remark'>
 
-/** Substitutes for the response of a broker that has the same name but a different log, or may have one. */
+/** Substitutes for the response of a broker that has the same name but has, or may have, a different log. */
 const NO_COPY: Answer = {
   code: ResponseCode.SYSTEM_ERROR,
   remark: 'the broker belongs to another replica set',
@@ -40,7 +40,10 @@ const NO_COPY: Answer = {
   body: Buffer.alloc(0),
 }
 
-/** The response of a broker whose log ends before a range. Without the offset, the range could pass for padding. */
+/**
+ * Builds the response of a broker that has no record of the requested range before `copyFrom`. Without that offset, the
+ * store could mistake the range for end-of-file padding.
+ */
 function noCopyBelow(copyFrom: number): Answer {
   const fields = encodeHeader(CopyRangeResponseHeader, { copyFrom })
   return { code: ResponseCode.SUCCESS, remark: '', fields, body: Buffer.alloc(0) }
@@ -88,7 +91,8 @@ export class RecordCopies {
   /** Makes `store` repair its log with these copies. */
   serve(store: Pick<MessageStore, 'repairFrom'>): void {
     const node = this.deps.raft?.node
-    // A leader can commit nothing while its followers wait for its damaged records, so it also asks beyond the commit.
+    // A leader also requests copies beyond the commit offset, because it cannot commit anything while its followers are
+    // waiting for records that are damaged in its log.
     const sameBelow = (): number =>
       node === undefined || node.role === 'leader' ? Number.POSITIVE_INFINITY : node.commit
     store.repairFrom(this.fetch, sameBelow)
@@ -115,7 +119,7 @@ export class RecordCopies {
       return false
     }
     const copyEnd = Math.min(offset + size, sharedEnd)
-    // Copies of the new master's records would hide a divergence from the comparison of the logs.
+    // If this log has diverged, repairing it with the new master's records would hide that when the logs are compared.
     const mayHaveDiverged = this.isSlave && this.deps.replicaState.origin !== 'copied'
     const request = {
       offset,
@@ -147,7 +151,9 @@ export class RecordCopies {
       for (const address of addresses) {
         if (answered.has(address)) continue
         const answer = await this.askIfSame(address, fields, timeoutMs)
-        // A master also asks replicas that this broker does not know. Any other broker may be waiting for this one.
+        // If the master is itself waiting for a copy, count it as not having answered: it also asks replicas that this
+        // broker does not know. Any other broker that is waiting counts as having answered, because it may be waiting for
+        // this broker.
         const isWaiting = answer !== null && address === this.masterAddress && isPendingAt(answer)
         answered.set(address, answer !== null && !isWaiting)
         const isCopy = answer?.code === ResponseCode.SUCCESS && isWanted(answer)
@@ -179,7 +185,10 @@ export class RecordCopies {
     return { copy, silent: missing }
   }
 
-  /** Beyond the commit, another Raft member has the same records only as far as it has acknowledged this leader's log. */
+  /**
+   * Like `ask`, but a Raft leader requests only the part of the log that the other member is known to share. Beyond the
+   * commit offset, that is the part which the member has acknowledged to this leader.
+   */
   private askIfSame(
     address: string,
     header: ViewHeader,

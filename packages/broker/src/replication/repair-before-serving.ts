@@ -46,7 +46,8 @@ export async function repairBeforeServing(
 
 /**
  * Resolves like `start`, whose reads wait for the replicas that may have a copy of a damaged record. Rejects with
- * STORE_REPAIR_PENDING once a read has waited for READ_WAIT_MS without any repair. `isWaiting` tells whether it waits.
+ * STORE_REPAIR_PENDING once a read has waited for READ_WAIT_MS without any repair. `isWaiting` returns whether a read is
+ * currently waiting.
  */
 export async function unlessRepairStalls<T>(
   start: Promise<T>,
@@ -66,8 +67,8 @@ export async function unlessRepairStalls<T>(
 }
 
 /**
- * Runs a step of the start again while a consume queue that it reads is being rebuilt. Rejects with STORE_REPAIR_PENDING
- * after READ_WAIT_MS without any repair.
+ * Runs a startup step, and retries it as long as it fails because a consume queue is being rebuilt. Rejects with
+ * STORE_REPAIR_PENDING after READ_WAIT_MS without any repair.
  */
 export async function afterQueueRebuilds(
   step: () => Promise<void>,
@@ -84,7 +85,10 @@ export async function afterQueueRebuilds(
   }
 }
 
-/** Returns the pause of a polling loop. It rejects with STORE_REPAIR_PENDING after `waitMs` without any repair. */
+/**
+ * Returns a function that sleeps for one interval of a polling loop. The function rejects with STORE_REPAIR_PENDING after
+ * `waitMs` without any repair.
+ */
 function pausesForRepair(
   waitMs: number,
   reason: string,

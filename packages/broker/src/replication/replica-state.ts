@@ -69,8 +69,8 @@ export class ReplicaState {
   }
 
   /**
-   * On a master: tells whether all slaves had the log beyond `offset` when they first followed this process. `unknown`: one
-   * has not followed it yet.
+   * On a master: compares `offset` with the end of each slave's log when that slave first followed this process. `beyond`:
+   * all logs ended after `offset`. `behind`: at least one did not. `unknown`: a slave has not followed this process yet.
    */
   standingAt(offset: number): 'beyond' | 'behind' | 'unknown' {
     const ends = [...this.firstEnds.values(), ...this.absent.values()]

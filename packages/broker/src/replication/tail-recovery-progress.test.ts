@@ -6,7 +6,7 @@ import { type Merge, mergeProgress, missedRewind } from './tail-recovery-progres
 
 type Arguments = Parameters<typeof mergeProgress>
 
-/** Every queue has a message at each multiple of 100 in the log. The slave has delivered eight of each. */
+/** Every queue has a message at each multiple of 100 in the log. The slave has delivered eight messages of each queue. */
 async function merged(own: number, merge: Merge): Promise<{ level: number; timers: number }> {
   const store = {
     maxPhysicalOffset: 1000,
@@ -34,16 +34,16 @@ async function merged(own: number, merge: Merge): Promise<{ level: number; timer
   return { level: levels.get(1)!, timers: progress.from }
 }
 
-test('a master takes the higher progress of its slave', async () => {
+test('a master adopts the delivery progress of a slave that is ahead', async () => {
   deepEqual(await merged(2, { isReplaced: false, rewoundTo: null }), { level: 8, timers: 8 })
 })
 
-test('the progress of a slave that has missed a rewind does not undo it', async () => {
+test('merging the progress of a slave that has missed a rewind does not undo the rewind', async () => {
   deepEqual(await merged(2, { isReplaced: false, rewoundTo: 300 }), { level: 2, timers: 2 })
   deepEqual(await merged(2, { isReplaced: true, rewoundTo: 300 }), { level: 2, timers: 2 })
 })
 
-test('returned messages that were delivered to the discarded side are delivered again', async () => {
+test('returned messages are redelivered if their delivery was in the discarded part of the log', async () => {
   deepEqual(await merged(9, { isReplaced: true, rewoundTo: 300 }), { level: 3, timers: 3 })
 })
 

@@ -1,4 +1,4 @@
-// Merges a slave's progress of delay levels and timers into that of a starting master.
+// Merges a slave's delivery progress for delay levels and timers into the progress of a starting master.
 import { SystemTopic } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { LogBreak } from '../position/log-breaks.ts'
@@ -22,8 +22,9 @@ export interface Merge {
 }
 
 /**
- * Returns the log position of a rewind for returned messages that is newer than the slave's progress, which must not undo
- * it. A rewind is recorded as a fork. If the slave's side was chosen, the newest fork is the divergence itself.
+ * Returns the log position of a rewind that the slave has missed, or null. A master rewinds when missing messages return,
+ * and records that as a fork. The slave's progress from before the rewind (`slaveMs`) must not undo it. If the slave's log
+ * was chosen to resolve a divergence, the newest fork is that divergence and not a rewind.
  */
 export function missedRewind(
   breaks: readonly LogBreak[],
@@ -43,7 +44,10 @@ export async function mergeProgress(
   { isReplaced, rewoundTo }: Merge,
 ): Promise<void> {
   if (rewoundTo !== null && !isReplaced) return
-  /** The master's progress after the rewind is no bound by itself: it may count deliveries to the discarded part. */
+  /**
+   * Returns the upper limit for the slave's progress in a queue. The master's own progress is not a sufficient limit,
+   * because it may count deliveries, made after the rewind, to the discarded part of the log.
+   */
   const limit = (topic: string, queueId: number, own: number): number =>
     rewoundTo === null ? Infinity : Math.min(own, offsetAt(store, topic, queueId, rewoundTo))
   const ownLevels = new Map(schedule.offsets())

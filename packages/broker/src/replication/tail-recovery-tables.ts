@@ -187,7 +187,8 @@ function mergeOffsets(
   const lead = appliedFences(offsets) - appliedFencesIn(offsetTable)
   if (lead > 0 || (lead === 0 && rewoundTo !== null)) return
   const isLater = lead === 0 && dataVersion !== null && isNewer(offsets.dataVersion, dataVersion)
-  // The merge takes over the slave's count of fences, so the start does not repeat the deletions that this table lacks.
+  // The merge adopts the slave's count of applied fences, so startup will not repeat the deletions that the master's offset
+  // table lacks. The offsets of deleted topics and groups must therefore be dropped here.
   const isSuspect = repairs.has('consumerOffset') || !offsets.isHandWritten
   if (!isLater) dropRevivedOffsets(owners, offsetTable, isSuspect)
   // An older version of the table may miss a later commit that lowered an offset.
@@ -195,7 +196,8 @@ function mergeOffsets(
   const higher = entries.flatMap(({ group, offsets: theirs, topic }) => {
     if (isStale(topic)) return []
     const own = new Map(isDamaged ? [] : offsets.entryOf(group, topic)[0]?.offsets)
-    // A consumer that has missed a rewind can have committed to the slave, which later hands that offset over for a check.
+    // A consumer that has missed a rewind may have committed to the slave. Do not merge that offset: the slave hands it
+    // over later, and the master checks it then.
     const isRewound = (queueId: number): boolean =>
       own.has(queueId) && logBreaks.awaitsRewind(topic, group, queueId)
     const ahead = [...theirs].filter(

@@ -78,7 +78,7 @@ export interface TailRecoveryResult {
 /** A slave whose log the master has in full, so that its tables fit the master's log. */
 interface TableSource {
   readonly brokerId: number
-  /** The end of its log. */
+  /** The end of the slave's log. */
   readonly end: number
   /** Its main port may be at any of these. */
   readonly addresses: readonly string[]
@@ -154,7 +154,10 @@ export class TailRecovery {
     return await this.finish(missing, !madeNoProgress && config.values.haTakeBackTimeout > 0)
   }
 
-  /** Whether this log is empty and starts inside a slave's, so that appending the rest would leave out its beginning. */
+  /**
+   * Whether this log is empty and its start offset lies inside a slave's log. Appending from that offset would then leave
+   * out the beginning of the slave's log.
+   */
   private startsInside({ end, isApogee, minOffset }: StoreFacts): boolean {
     const start = this.deps.store.minPhysicalOffset
     return isApogee && start === this.startEnd && minOffset < start && start < end
@@ -226,7 +229,10 @@ export class TailRecovery {
     for (const { store } of this.held) this.deps.logBreaks.adopt(store?.losses ?? [], this.startEnd)
   }
 
-  /** Consumers can be past messages that were missing, and only a slave may remember that or the rewind that followed. */
+  /**
+   * Adopts the slaves' skipped ranges and forks. Consumers may have skipped messages while those were missing, and a slave
+   * may have the only record of the skipped range or of the rewind that followed.
+   */
   private copySkips(): void {
     const { logBreaks, missingLog, store } = this.deps
     for (const slave of this.held) {

@@ -101,7 +101,11 @@ const CASES: [title: string, facts: Partial<StartFacts>, steps: string][] = [
     { ...MEMBER, hasLostOffsets: true, hasOlderBreaks: true },
     'detectConversion joinGroupOffsets',
   ],
-  ['a slave with older breaks', { ...SLAVE, hasOlderBreaks: true }, ofSlave('recordLostBreaks')],
+  [
+    'a slave with an older logBreaks.json',
+    { ...SLAVE, hasOlderBreaks: true },
+    ofSlave('recordLostBreaks'),
+  ],
 ]
 
 for (const [title, facts, expected] of CASES) {

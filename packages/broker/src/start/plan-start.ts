@@ -96,7 +96,8 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     dropReplicaOffsets: isFounder || isStandby,
     lowerOffsets:
       isFounder || (isStandby && facts.hasOwnTail) || (isSlave && !isRaft && facts.endsAtFork),
-    // The log of a Raft group has no fences for deleted topics, with which a master corrects an older offset table.
+    // A master uses the fences of topic deletions to correct an outdated offset table. A Raft group's log has no such
+    // fences, so a founder rewinds the groups of every topic that may have been recreated.
     rewindRecreated: isFounder && facts.hasLostOffsets,
     // Before recoverTail, which compares the version of the topics with a slave's, and registers it.
     takeOverTopics: isFounder || (isMaster && wasSlave),
@@ -113,13 +114,13 @@ function stepsFor(facts: StartFacts): Record<StartStep, boolean> {
     recoverTopics: true,
     // After advanceQueues, which reads the offsets of the broker's services, and recoverTopics, which empties queues.
     boundOffsets: isMaster,
-    // After recoverTail, which would take this break for a rewind. A Raft member gets the breaks from its leader.
+    // After recoverTail, which would mistake this break for a rewind. A Raft member gets the breaks from its leader.
     recordLostBreaks: facts.hasOlderBreaks && (!isRaft || isFounder),
     recordStart: true,
     // Before rewindReturned, which lowers the timers' progress.
     importTimers: true,
     recordReturned: true,
-    // A slave does so when it is promoted, and a Raft member when it leads.
+    // A slave rewinds only when it is promoted, and a Raft member when it becomes the leader.
     rewindReturned: isMaster,
     saveTimers: true,
     joinGroupOffsets: isRaft,

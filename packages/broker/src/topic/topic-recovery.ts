@@ -43,14 +43,17 @@ export async function recoverTopics(deps: TopicRecoveryDeps): Promise<string[]> 
       continue
     }
     // Remove them even if the name is in use again: messages of the deleted topic must not appear in the new one.
-    // Later records can still arrive with a repair, and belong to the new topic.
+    // Pass the deletion's offset, because a repair can still restore later records, which belong to the new topic.
     removeQueues(deps, topic, deletedEnd)
     removed.push(topic)
   }
   return removed
 }
 
-/** For an outdated topic table: makes the queues readable that have messages, but were added after it was saved. */
+/**
+ * Raises a topic's number of read queues to include every queue that has messages. Call it for an outdated topic table,
+ * which lacks the queues that were added after it was saved.
+ */
 export function recoverQueues({
   log,
   store,

@@ -115,13 +115,13 @@ export class FenceLog implements QueueWatcher {
     return this.recent.filter(({ queueOffset }) => queueOffset >= progress)
   }
 
-  /** Whether the tables may lack the changes of fences whose records are lost. */
+  /** Whether the log has lost the records of fences that may not have been applied to the tables. */
   get hasLostUnapplied(): boolean {
     const first = Math.max(this.progress, this.deps.store.minOffset(TOPIC, 0))
     return this.next - first > this.unapplied.length
   }
 
-  /** Returns the log offset of the first fence that the progress does not count. Throws a DiskError. */
+  /** Returns the log offset of the first fence that is not counted as applied. Throws a DiskError. */
   firstUnappliedPosition(): number {
     return this.deps.store.positionOf(TOPIC, 0, this.progress)
   }
@@ -208,7 +208,8 @@ export class FenceLog implements QueueWatcher {
     const { offsets } = this.deps
     // The entry must exist even at offsetsMax. Without it, each start would repeat all resets.
     if (this.progress < 0) offsets.merge([{ topic: TOPIC, group: REVIVE_GROUP, offsets: [[0, 0]] }])
-    // A table from before the first fence lacks the entry. Its lower version tells it from a hand-written one.
+    // An offset table saved before the first fence lacks this entry, and so does a hand-written table. Raising the version
+    // lets `isHandWritten` tell them apart, because the outdated table then has a lower version.
     offsets.dataVersion.next()
     offsets.commitOffset(REVIVE_GROUP, TOPIC, 0, progress)
   }

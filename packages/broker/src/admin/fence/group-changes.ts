@@ -49,7 +49,8 @@ export class GroupChanges implements MasterService {
     const { deleted, fenceLog, log, offsets, repairs } = this.deps
     if (fenceLog.hasLostUnapplied && !offsets.isHandWritten)
       this.discardOffsetsOfTopicsAfter(fenceLog.firstUnappliedPosition())
-    // Apache's broker and earlier versions write no fence, so a reverted table may predate any of their deletions.
+    // Apache's broker and earlier Apogee versions delete topics without writing a fence. An offset table that was reverted
+    // to an older copy may predate any such deletion, so its offsets for those topics are discarded.
     if (repairs.stateOf('consumerOffset') === 'reverted')
       for (const [topic, end] of deleted.entries())
         if (!fenceLog.hasFenceAt(end)) discardOffsets(this.deps, topic)
@@ -118,8 +119,9 @@ export class GroupChanges implements MasterService {
   }
 
   /**
-   * A lost fence does not say which topic was deleted. But if the offset table is older than the first message of a topic,
-   * its offsets count the messages of an earlier topic of that name.
+   * Discards the offsets of each topic whose messages all lie at or after the log offset `position`. The record of a fence
+   * is lost, so the deleted topic is unknown. But if the offset table is older than the first message of a topic, its
+   * offsets refer to an earlier topic of the same name.
    */
   private discardOffsetsOfTopicsAfter(position: number): void {
     const { offsets, store } = this.deps

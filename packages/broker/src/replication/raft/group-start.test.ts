@@ -1,4 +1,5 @@
-// After a restart of a whole group, its stores may be older snapshots. Most restarts lose nothing, and must rewind nobody.
+// When a whole Raft group restarts, its stores may have been restored from older volume snapshots. But most restarts lose
+// nothing, and must not rewind any consumer.
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { PullSysFlag, ResponseCode } from '@apogee/protocol'
@@ -23,7 +24,7 @@ async function pull(stores: Stores, node: BrokerNode, header: Parameters<typeof 
   return [code, Number(fields.get('nextBeginOffset'))]
 }
 
-test('a push consumer that returns with an offset beyond the log of the restart is rewound', async () => {
+test('a push consumer is rewound if its offset is beyond where the log ended at the restart', async () => {
   const { leader, stores } = await restarted(1)
   const pulled = await pull(stores, leader, { ...PUSH, queueOffset: 2, commitOffset: 2 })
   deepEqual(pulled, [ResponseCode.PULL_OFFSET_MOVED, 1])
@@ -46,7 +47,7 @@ test('a lite pull consumer is also rewound if it returns to a follower', async (
   deepEqual(pulled, [ResponseCode.PULL_OFFSET_MOVED, 1])
 })
 
-test('a pull consumer can seek beyond the log of the restart', async () => {
+test('a pull consumer can seek beyond where the log ended at the restart', async () => {
   const { leader, stores } = await restarted(2)
   deepEqual(await pull(stores, leader, { queueOffset: 2 }), [ResponseCode.SUCCESS, 3])
 })
@@ -61,7 +62,7 @@ test('the next leader does not rewind a consumer that has read since the restart
   deepEqual(await pull(stores, next, { ...PUSH, queueOffset: 3 }), [ResponseCode.SUCCESS, 4])
 })
 
-test('only the latest restart is kept, and a rolling restart records none', async () => {
+test('only the latest full restart is kept as a log break, and a rolling restart adds none', async () => {
   const { stores } = await restarted(4)
   stores.end()
   await stores.join(...stores.nodes)

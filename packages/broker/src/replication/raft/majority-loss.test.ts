@@ -74,7 +74,7 @@ test('a majority loss is recorded once, although the new leader crashes at its f
   for (const { services } of stores.nodes) equal(services.logBreaks.losses.length, 1)
 })
 
-test('the loss of one disk records no loss', async () => {
+test('losing one disk is not recorded as a data loss', async () => {
   const stores = await Stores.withMessages(4, 3, 'a')
   stores.end()
   stores.nodes[0]!.simHost.replaceDisk()

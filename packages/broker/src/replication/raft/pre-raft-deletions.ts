@@ -22,8 +22,8 @@ interface Deps {
 
 /**
  * Topic deletions from before the group. They have no `topics-gone` record, so only the founder knows them, while all
- * members have the messages. Snapshots include them until that part of the log has expired. While the log lacks
- * records, they include all deletions.
+ * members have the messages. Snapshots include them until that part of the log has expired. While records are missing from
+ * the log, snapshots include all topic deletions, not only those from before the group.
  *
  *     topics-deleted    the start of the leader's log, and the end of each topic: {"min":0,"topics":[["orders",4096]]}
  */

@@ -58,7 +58,7 @@ export function raftBreaks(
           // The offsets of the leader's snapshot follow this record, and raise those that are lowered too far.
           if (last !== undefined && last.atMs !== breaks.all.findLast(isLoss)?.atMs)
             lowerLostOffsets(deps, [...slaveOffsets.all()], last.position)
-          // Otherwise this member would repeat the leader's rewind when it leads.
+          // Report each new loss to `missingLog`, or this member would repeat the leader's rewind when it becomes leader.
           for (const { atMs, position } of losses)
             if (!breaks.all.some((known) => known.atMs === atMs))
               missingLog.rewoundTo(position, deps.store)

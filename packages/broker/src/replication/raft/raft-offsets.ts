@@ -318,7 +318,10 @@ export class RaftOffsets implements ReplicatedTable {
     this.offsets.merge(offsetEntries(mergedOffsets(table, this.removeReplicated(table))))
   }
 
-  /** A start can replay a record from before the deletion of a topic, while the record of the deletion is damaged. */
+  /**
+   * Omits the topics that were deleted after the log offset `end`. At startup, a member can replay an offsets record from
+   * before a deletion, and cannot replay the deletion itself if that record is damaged.
+   */
   private withoutDeletedTopics(table: MasterOffsets, end: number): MasterOffsets {
     const isCurrent = (key: string): boolean =>
       (this.deleted.endOf(key.slice(0, key.indexOf('@'))) ?? 0) <= end

@@ -45,7 +45,10 @@ export interface RoleChangesDeps {
   handlers: readonly Handler[]
   registries: readonly HandlerRegistry[]
   addresses: BrokerAddresses
-  /** Rewinds what has skipped lost messages that this member has again, unless the term is over. */
+  /**
+   * Rewinds the consumers and services that skipped lost messages which this member now has again. Does not rewind once
+   * `isOver` reports the end of the term.
+   */
   rewindReturned: (isOver: () => boolean) => Promise<void>
   log: Logger
   clock: Clock
@@ -159,13 +162,16 @@ export class RoleChanges {
     topics.dataVersion.stateVersion = Math.max(topics.dataVersion.stateVersion, term)
     topics.dataVersion.next()
     member.tables.beginTerm()
-    // The group may have continued with the offsets of a member that missed the deletion.
+    // The Raft group may have taken its consumer offsets from a member that missed the deletion of these topics.
     for (const topic of cleaned) discardOffsets({ ...services, log }, topic)
     services.stats.restartRates()
     await this.startServices(isOver)
   }
 
-  /** The services stop again when a repair brings lost messages back, because a rewind changes their progress. */
+  /**
+   * Starts the master's services. If a repair later restores lost messages, the services are stopped and started again,
+   * because the rewind changes their progress.
+   */
   private async startServices(isOver: () => boolean): Promise<void> {
     const { masterServices, missingLog } = this.deps.services
     if (!missingLog.isEmpty) await this.deps.rewindReturned(isOver)

@@ -43,7 +43,8 @@ export function logFactsOf(
   const { brokerRole, enableDLegerCommitLog } = config.values
   const replicaRole = siteFile.isStandby ? 'standby' : 'slave'
   const { lastStoreTimestamp } = store
-  // Tables that were replaced or damaged may lack a deletion, at any offset. A Raft member replays it from its log.
+  // A table that was replaced or damaged may lack a topic deletion at any offset, so assume one at the end of the log. A
+  // Raft member does not need this, because it replays deletions from its log.
   const isUnsure = !enableDLegerCommitLog && (repairs.has('topics') || repairs.has('deletedTopics'))
   let lastDeletionAt = isUnsure ? store.replication.appended : -1
   for (const [, logEnd] of [...deleted.entries(), ...loggedDeletions.topics])

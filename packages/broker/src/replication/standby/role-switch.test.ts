@@ -289,7 +289,7 @@ test('a demoted primary can be promoted again, but not if its volume was replace
   }
 })
 
-test('a store with messages ignores the switch of another replica set at its own site', async () => {
+test('a store with messages ignores a site switch of another replica set at the same site', async () => {
   const it = new SiteScene()
   await it.outcome(it.roles.learn({ ...LATER, role: 'standby', replicaSetId: 'other' }, true))
   deepEqual([it.state.role, it.calls], ['primary', []])

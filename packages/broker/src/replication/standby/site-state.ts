@@ -206,7 +206,10 @@ function withSetting(state: SiteState, standbyOf: string, hasTables: () => boole
   }
 }
 
-/** A backup has the primary's tables, but not its role. Both sites may have standbyOf, so one must be promotable. */
+/**
+ * Whether the store was just restored from a backup, which has the primary's tables but not its role. If both sites have
+ * standbyOf set, the restored store starts as a standby too, so it must be possible to promote it.
+ */
 function isRestored(disk: Disk, root: string): boolean {
   const text = readIfPossible(disk, `${root}/config/logBreaks.json`, { readOnly: true })
   return text?.includes(RESTORED_MARK) === true

@@ -76,7 +76,7 @@ export async function truncateStandby(
   at: number,
   { restart, store }: Pick<StandbyLogDeps, 'restart' | 'store'>,
 ): Promise<void> {
-  // The logs differ before `at` if it lies inside a record, which a truncation would destroy.
+  // If `at` lies inside a record, the logs diverged earlier, and truncating at `at` would destroy that record.
   if (!(await isRecordStart(store.replication, at))) return restart({ cause: 'diverged', at: 0 })
   const { countedTo, messages } = await countPart(store.replication, at, null)
   const hasMessages = messages > 0 || countedTo < store.replication.appended

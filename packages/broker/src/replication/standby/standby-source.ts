@@ -148,7 +148,7 @@ export class StandbySource {
         onVerdict: () => Promise.resolve(uncountedPart(log.minOffset, log.written)),
         recoversTailFrom: () => false,
       },
-      // A Raft group keeps its breaks in its log.
+      // A Raft leader does not adopt the standby's forks, because a Raft group keeps its breaks in its log.
       onFollows: (_brokerId, _logEnd, standby) => {
         if (ha.raft === null) logBreaks.adoptForks(standby?.losses ?? [], store.minPhysicalOffset)
       },
