@@ -78,7 +78,7 @@ function member(brokerId: number, start: number, firstMs: number): Member {
   }
 }
 
-test('a Raft leader that has lost its first files must lead again after they are copied back', async () => {
+test('the hint for a Raft leader without its first files is to copy them back and make it leader', async () => {
   const world = await MigrationWorld.pair()
   const nowMs = world.deps.now()
   const members = [member(0, 65_536, nowMs), member(1, 0, nowMs)]
@@ -87,7 +87,7 @@ test('a Raft leader that has lost its first files must lead again after they are
   match(check!.hint!, /before offset 65536 from 10.0.0.2:10911 .*`apogee broker lead broker-a\/n0`/)
 })
 
-test('a replica that has lost its first file too is not named as a source for it', async () => {
+test('a replica that has also lost its first file is not suggested as a source of that file', async () => {
   const world = await MigrationWorld.pair()
   const nowMs = world.deps.now()
   const members = [member(0, 65_536, nowMs), member(1, 0, -1)]

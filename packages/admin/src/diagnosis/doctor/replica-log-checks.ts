@@ -53,7 +53,7 @@ const WAITING: Partial<Record<Need['kind'], string>> = {
   pop: 'POP checkpoints',
 }
 
-/** Sends no request for a replica set whose logs all start where its master's retention has left them. */
+/** Sends no request for a replica set if all its logs start at the same offset and the master's retention explains it. */
 export async function examineReplicaLogs(
   admin: Admin,
   brokers: readonly Member[],
@@ -79,7 +79,10 @@ export async function examineReplicaLogs(
   )
 }
 
-/** Whether retention does not explain the start of the log. A standby that only keeps messages for longer is no finding. */
+/**
+ * Whether the master's log starts later than its retention explains. Only then is it compared with the standbys, because a
+ * standby that merely has a longer retention period must not cause a finding.
+ */
 function mayLackFirstFiles(master: Member, nowMs: number): boolean {
   const expiredBelow = runtimeNumber(master.runtime, 'commitLogExpiredBelow') ?? Infinity
   return expiredBelow < startOf(master) && !startsAtRetention(master, master.config, nowMs)
@@ -103,7 +106,7 @@ function startOf({ runtime }: Member): number {
   return runtimeNumber(runtime, 'commitLogMinOffset') ?? -1
 }
 
-/** A replica that still requests its lost first files reports a log start at which it has no record. */
+/** False for a replica that is still trying to fetch its lost first files: it has no record at its reported log start. */
 function hasFirstRecord({ runtime }: Member): boolean {
   return runtime?.get('earliestMessageTimeStamp') !== '-1'
 }
@@ -127,7 +130,7 @@ async function examineGap(gap: Gap): Promise<Check> {
   const { nowMs, short } = gap
   const target = brokerTarget(short)
   const hint = hintOf(gap)
-  // The offsets prove nothing then, because the master moves them to the start of its log.
+  // Consumer offsets cannot show which messages are needed here, because the master advances them to its log start.
   if (hasLostFirstFiles(gap)) {
     const text = `${gapText(gap)}, so it lacks unexpired messages, which consumers, timers and transactions skip`
     return problem(ID, target, text, hint)
@@ -153,7 +156,7 @@ function hasLostFirstFiles({ longest, master, nowMs, short }: Gap): boolean {
   return short === master && isUnexpired && mayLackFirstFiles(master, nowMs)
 }
 
-/** A master rewinds its consumers over files that return, but not over a log that it copies anew. */
+/** Prefers copying the missing files: a master rewinds its consumers when files are put back, but not after a reseed. */
 function hintOf({ longest, master, nowMs, short }: Gap): string {
   if (mayLackFirstFiles(master, nowMs) && startOf(short) === startOf(master))
     return `stop this broker, copy the commit log files before offset ${startOf(short)} from ${longest.address} into its store, and start it; ${rewindHint(short)}`

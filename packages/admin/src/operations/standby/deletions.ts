@@ -87,7 +87,7 @@ export class Deletions {
     // A saved range can begin with records that both logs have.
     const own = this.saved.get(topic)
     if (own !== undefined && own.offset <= end && end <= own.end) {
-      // If the primary has lost its record, the equal position shows that it is the same deletion.
+      // If the primary has lost its deletion record, the matching log offset shows that both sites have the same deletion.
       const theirs = await this.primaryRecordAt(own.offset)
       return theirs !== null && theirs.storeMs !== own.storeMs
     }
