@@ -32,7 +32,7 @@ test('the start fails if the chosen ports are always taken', async (t) => {
   await rejects(startCluster({ mode: 'raft' }), { code: /BIND_FAILED|EADDRINUSE/ })
 })
 
-test('a client that shares its source port with a connection of a node is still a client', () => {
+test('a client connection is not mistaken for a node connection with the same source port', () => {
   const cables = new Cables(() => ['broker-a'])
   cables.connected(connectionKey(40_000, 9876))
   equal(cables.isFromNode(connectionKey(40_000, 9876)), true)

@@ -44,7 +44,7 @@ for (const mode of ['raft', 'sync-replica'] as const) {
     await run(first, 'send orders one')
     await first.inSync(PATIENT)
     await run(second, 'doctor')
-    // The last retry starts near the deadline, so the send ends as refused (1) or as timed out (4).
+    // The last retry starts near the deadline, so the exit code is either 1 (refused) or 4 (timed out).
     const refusal = await run(second, 'send orders lost --timeout 1s', 1, 4)
     ok(
       refusal.includes('this is a standby site') && refusal.includes(first.nameservers[0]!),

@@ -19,7 +19,10 @@ const SERVING_LIMIT_MS = 60_000
  */
 const IN_SYNC_LIMIT_MS = 10_000
 const IN_SYNC_POLL_MS = 50
-/** The slaves start after this time even if a master does not serve yet, because it may need their copy of its log. */
+/**
+ * How long the slaves wait for the masters to serve. They then start anyway, because a master may need a slave's copy of
+ * the log in order to start.
+ */
 const MASTERS_ALONE_MS = 3000
 
 export interface StartOptions {

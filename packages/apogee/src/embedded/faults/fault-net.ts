@@ -29,7 +29,7 @@ export class FaultNet implements Net {
   private readonly plan: FaultPlan
   private readonly clock: Clock
   private readonly sockets = new Set<CableSocket>()
-  /** The keys of the connections that this node has made. */
+  /** The `connectionKey` of each connection that this node has opened. */
   private readonly dialled = new Map<Socket, string>()
   private readonly forgetCables: () => void
 
