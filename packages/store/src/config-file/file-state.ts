@@ -128,7 +128,10 @@ export function stateOf(
   return backup === current && isBackupReplaced(file, record) ? 'advanced' : 'changed'
 }
 
-/** Apache's broker can give a file and its backup the same modification time. A save renames the file to the backup. */
+/**
+ * Whether a save has replaced the backup. The modification time is not enough to tell, because Apache's broker can give a
+ * file and its backup the same time. A save renames the file to the backup, so the backup then has the recorded file ID.
+ */
 function isBackupReplaced(file: FileOnDisk, record: FileRecord): boolean {
   if (file.backupModifiedMs !== record.backupModifiedMs) return true
   return file.backupId !== null && file.backupId === record.id

@@ -25,15 +25,16 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
   const { physicalOffset, size, tagsCode } = record
   const { context } = queue
   const isAsOpened = queue.openedEnd === queue.end
-  // The topic was deleted and created again after the repaired range.
+  // Ignore a record of a deleted topic: the topic was deleted and created again after the repaired range.
   if (
     queueOffset >= queue.end &&
     endsAfter(queue, Math.max(record.damagedTo, physicalOffset + size))
   )
     return
-  // The topic was deleted and created again inside the repaired range.
+  // If the topic was deleted and created again inside the repaired range, drop the units of the deleted topic.
   if (isRecreated(queue, queueOffset, record)) beginAnew(queue, queueOffset)
-  // The records between the end of the queue and this one are still damaged, or lost.
+  // If there is a gap between the end of the queue and this record, the records in the gap are still damaged or are lost.
+  // Fillers take their offsets.
   const gap = queueOffset - queue.end
   const hasUnits = queue.minOffset() < queue.end && queue.lastPosition < physicalOffset
   if (gap > 0 && gap <= context.options.holeUnitsMax && hasUnits)
@@ -79,8 +80,8 @@ export function fillHole(queue: ConsumeQueue, queueOffset: number, record: Repai
 }
 
 /**
- * Whether the record belongs to a later queue of the same name. Its first records can be in a part of the damaged range
- * that no replica has any more.
+ * Whether the record belongs to a queue that was deleted and created again under the same name. The record need not have
+ * queue offset 0, because the new queue's first records can be in a part of the damaged range that no replica has any more.
  */
 function isRecreated(queue: ConsumeQueue, queueOffset: number, record: RepairedRecord): boolean {
   const { damagedFrom, physicalOffset } = record
@@ -94,7 +95,7 @@ function endsWithRecord(queue: ConsumeQueue): boolean {
   try {
     if (queue.minOffset() === queue.end || !queue.unitNow(queue.end - 1)) return false
   } catch (error) {
-    // The rebuild of a damaged block waits for this repair.
+    // The last unit is in a damaged block. Do not wait for the block's rebuild, because the rebuild waits for this repair.
     if (isRebuilding(error)) return false
     throw error
   }
@@ -103,7 +104,7 @@ function endsWithRecord(queue: ConsumeQueue): boolean {
 
 /** Whether the last unit of the queue is that of a record before `physicalOffset`. */
 function endsBefore(queue: ConsumeQueue, physicalOffset: number): boolean {
-  // `lastPosition` does not go back when the repair appends the records of a deleted topic.
+  // `lastPosition` cannot be used here, because it does not decrease when a repair appends the records of a deleted topic.
   return endsWithRecord(queue) && queue.context.unit.physicalOffset < physicalOffset
 }
 
@@ -113,9 +114,11 @@ function endsAfter(queue: ConsumeQueue, position: number): boolean {
 }
 
 /**
- * Reads the unit into `context.unit`. The repaired record replaces it if it is a filler, or describes a record that the
- * repair has overwritten with the records of a diverged log, or one of a deleted topic of the same name. A damaged block is
- * rebuilt instead. `reused`: the unit is that of an earlier message, which keeps the offset.
+ * Reads the unit at `queueOffset` into `context.unit`, and decides what the repair does with it.
+ * - `replaced`: the repaired record replaces the unit. The unit is a filler, or describes a record that the repair has
+ *   overwritten with the records of a diverged log, or describes a record of a deleted topic of the same name.
+ * - `rebuilt`: the unit is in a damaged block, which is rebuilt instead.
+ * - `reused`: the unit belongs to an earlier message, which keeps the queue offset.
  */
 function fateOf(
   queue: ConsumeQueue,
@@ -129,7 +132,8 @@ function fateOf(
       queueOffset > 0 && queue.unitNow(queueOffset - 1) && unit.size !== FILLER_SIZE
     const previous = hasPrevious ? unit.physicalOffset : -1
     if (!queue.unitNow(queueOffset)) return 'kept'
-    // The records of a queue are in the order of the log, and only a recreated queue has a second record at offset 0.
+    // A queue's records are in log order, and only a recreated queue has a second record at offset 0. So a unit that points
+    // before its predecessor, or at offset 0 before the repaired record, belongs to a deleted topic.
     if (unit.physicalOffset < (queueOffset === 0 ? physicalOffset : previous)) return 'replaced'
     const isDamaged = damagedFrom <= unit.physicalOffset && unit.physicalOffset < damagedTo
     const differs = unit.physicalOffset !== physicalOffset || unit.size !== size
@@ -141,7 +145,10 @@ function fateOf(
   }
 }
 
-/** A rebuild searches the log within the bounds of the checksums, and a filler's place is after its record. */
+/**
+ * Lets the rebuild of a block find the repaired record. A rebuild searches the log only between the log offsets that are
+ * stored with the checksums. A filler points beyond the record that it stands for, so those offsets must be lowered.
+ */
 function widenRebuild(queue: ConsumeQueue, queueOffset: number, physicalOffset: number): void {
   const { context, sums } = queue
   if (sums === null || queueOffset < sums.checkedFrom || queueOffset >= sums.end) return

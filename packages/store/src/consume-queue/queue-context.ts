@@ -66,7 +66,7 @@ export interface ConsumeQueuesDeps {
     queueId: number,
     queueOffset: number,
   ) => boolean
-  /** Reads the record synchronously. */
+  /** Whether the body of the record fails its checksum. Reads the record synchronously. */
   hasDamagedBody?: (physicalOffset: number, size: number) => boolean
 }
 

@@ -173,9 +173,10 @@ function prepareInRecovery(
 }
 
 /**
- * Whether the last run had begun the queue at `queueOffset`, although the log has records before and after that offset.
- * These belong to a deleted topic of the same name, and the first records of the new queue are lost. Or they are in
- * diverged files that have returned in front of the log that a replica has copied since.
+ * Whether the queue started at `queueOffset` in the broker's last run, although the log has earlier records of the queue
+ * with offsets below and above `queueOffset`. This happens in two cases:
+ * - The earlier records belong to a deleted topic of the same name, and the first records of the new queue are lost.
+ * - The earlier records are in diverged log files, which have returned in front of the log that a replica has copied since.
  */
 function wasRecreatedAt(queue: ConsumeQueue, queueOffset: number): boolean {
   const { options, savedStarts } = queue.context
@@ -184,7 +185,10 @@ function wasRecreatedAt(queue: ConsumeQueue, queueOffset: number): boolean {
   return queueOffset <= savedStarts.skippedRecords || options.isReplica()
 }
 
-/** Whether the last run had begun the queue at 0 after its last record so far, in a part of the log that is damaged now. */
+/**
+ * Whether the queue was recreated in a part of the log that is damaged now. That is so if, in the broker's last run, the
+ * queue had its offset 0 between the last record that recovery has added to it and the record at `physicalOffset`.
+ */
 function wasRecreatedInHole(
   queue: ConsumeQueue,
   queueOffset: number,
@@ -229,26 +233,35 @@ function prepareAsMaster(
   return true
 }
 
-/** Whether a hole after the queue's last record can have held the first records of a new queue, up to `queueOffset`. */
+/**
+ * Whether the queue may have been recreated inside the last hole of the log. The hole must follow the queue's last record,
+ * and be large enough to have held the new queue's records below `queueOffset`.
+ */
 function mayBeRecreatedInHole(queue: ConsumeQueue, queueOffset: number): boolean {
   const { from, to } = queue.context.lastHole
   if (queueOffset >= queue.end || queueOffset * RECORD_MIN_SIZE >= to - from) return false
   return queue.unitNow(queue.end - 1) && queue.context.unit.physicalOffset < from
 }
 
-/** Whether the records of all units from `queueOffset` on are lost. A master that never had them reuses the offsets. */
+/**
+ * Whether the records of all units from `queueOffset` on are lost. A master that never had these records gives their queue
+ * offsets to new messages.
+ */
 function endsWithLost(queue: ConsumeQueue, queueOffset: number): boolean {
   return queueOffset > 0 && isLost(queue, queueOffset) && isLost(queue, queue.end - 1)
 }
 
-/** Whether the unit's place in the log is damaged, or has another record that a repair has copied from a diverged log. */
+/**
+ * Whether the record that the unit points to is lost: the log is damaged there, or a repair has put a different record
+ * there, copied from a diverged log.
+ */
 function isLost(queue: ConsumeQueue, queueOffset: number): boolean {
   const { context, queueId, topic } = queue
   if (!queue.unitNow(queueOffset)) return false
   const { physicalOffset, size } = context.unit
   if (context.repairs?.isDamaged(physicalOffset) === true) return true
   if (context.verify?.(physicalOffset, size, topic, queueId, queueOffset) === false) return true
-  // A replica copies such a record as it is, and notices the damage only when it reads it.
+  // A replica copies a record with a damaged body without verifying it, and notices the damage only on a read.
   return context.hasDamagedBody?.(physicalOffset, size) === true
 }
 

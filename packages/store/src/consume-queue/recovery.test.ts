@@ -324,7 +324,7 @@ test('garbage in the folders gives queues or coded errors, never anything else',
   }
 })
 
-test('a queue that starts midway survives a kill before its first sync and a later power cut', () => {
+test('a queue that starts above offset 0 survives a kill before its first sync and a later power cut', () => {
   const world = makeWorld(1)
   const record = { topic: 'T', queueId: 0, queueOffset: 3, physicalOffset: 5000, size: 10 }
   const open = (): ConsumeQueues => {

@@ -43,7 +43,7 @@ export class SavedStarts {
     return this.savedOf(queue)?.start === offset
   }
 
-  /** Whether the queue of the last run had its offset 0 between two log offsets, exclusive. */
+  /** Whether, in the last run, the queue's message at offset 0 lay between the log offsets `from` and `to`, exclusive. */
   beganBetween(queue: QueueName, from: number, to: number): boolean {
     const place = this.savedOf(queue)?.firstPlace
     return place !== undefined && from < place && place < to

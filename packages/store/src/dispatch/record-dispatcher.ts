@@ -83,8 +83,8 @@ export class RecordDispatcher {
   }
 
   /**
-   * Dispatches a repaired record: its unit replaces the filler in its queue, if it lies in a range that recovery may have
-   * `skipped`. The index may have skipped it in any case.
+   * Dispatches a repaired record. `skipped` is the damaged range around the record if recovery may have skipped that range;
+   * the record's unit then replaces the filler in its queue. The key index may have skipped the record in any case.
    */
   dispatchRepaired(
     buffer: Buffer,

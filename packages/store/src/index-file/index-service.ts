@@ -267,7 +267,10 @@ export class IndexService {
     }
   }
 
-  /** A store that closes before `resume` must not list these files, or its next start reports them as missing. */
+  /**
+   * Forgets the discarded files that have been removed, so that apogee.index can be saved without them. Otherwise a store
+   * that closes before `resume` would report these files as missing at its next start.
+   */
   private readonly forgetRemoved = (): void => {
     this.discarded = this.discarded.filter((path) => this.removals.pending.has(path))
   }

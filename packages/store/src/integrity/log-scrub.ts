@@ -36,7 +36,8 @@ export class LogScrub implements ScrubbedLog {
     const { audit, repairs, scan } = this.deps
     const intactEnd = await scan.step(from, to, (buffer, view) => {
       audit.visit(buffer, view)
-      // A file that was put back can have a hole record in a part that has been repaired since.
+      // Report a hole record that is not known as damage. An older copy of a log file that was put back can contain a hole
+      // record in a range that had been repaired since the copy was made.
       const holeEnd = holeEndOf(buffer, view)
       if (holeEnd >= 0 && !repairs.overlaps(view.physicalOffset, holeEnd))
         repairs.report(view.physicalOffset, holeEnd)

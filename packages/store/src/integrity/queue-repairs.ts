@@ -146,7 +146,10 @@ export class QueueRepairs {
     return true
   }
 
-  /** Repeats a rebuild once a log range is repaired or lost, because no reader may ask for the block again. */
+  /**
+   * Repeats a rebuild once the log range that it waits for is repaired or declared lost. The rebuild cannot be left to the
+   * next reader, because the block might never be read again.
+   */
   private repeatAfterLog(job: Job, from: number, to: number): void {
     const { deferred, deps } = this
     const key = keyOf(job.queue, job.start)

@@ -55,7 +55,8 @@ export function loadSums(
   for (const { isGone, queueId, topic } of ends)
     if (isGone) queues.sums.remove(queues.sums.get(topic, queueId)!)
   if (hasReplicas(options, deps)) queues.setSavedStarts(new SavedStarts(ends))
-  // Without a checkpoint the checksums are invalid, but only they know the ends of the queues that the log no longer has.
+  // Without a checkpoint the saved checksums are invalid. They are still the only source for the end offsets of queues that
+  // have no records left in the log.
   const needsEnds = own === null && planned.whole && !isAfterApache
   for (const sums of needsEnds ? savedSums(deps.disk, options.root).all() : []) {
     const { end, lastPlace, queueId, topic } = sums

@@ -90,7 +90,10 @@ export class Maintenance {
   private isPrefetching = false
   readonly removals: Removals
   private readonly ages: FileAges
-  /** The oldest file in the saved ages. A start without a checkpoint expects the log to begin there. */
+  /**
+   * The first offset of the oldest log file in config/fileAges.json. A store that starts without a checkpoint expects the
+   * log to begin there.
+   */
   private oldestSaved: number | null = null
 
   constructor(deps: MaintenanceDeps) {
@@ -161,7 +164,10 @@ export class Maintenance {
     })
   }
 
-  /** Saves the ages if the log has a different oldest file. The file that is being written has no age. */
+  /**
+   * Saves the file ages if the log's oldest file has changed since the last save. The file that is being written does not
+   * count, because it has no age.
+   */
   private saveOldestFile(): void {
     const { files } = this.deps
     const oldest = files.fileStarts().length > 1 ? files.minOffset : null

@@ -76,7 +76,7 @@ function reportAbsent({ fileCheck, queues }: OpenStore, deps: StoreDeps, absent:
   deps.absence?.record(absent.to)
 }
 
-/** Reports the files that an earlier start has missed, and that have not returned. */
+/** Reports the log files that were missing at an earlier start, and that are still missing. */
 function reportStillAbsent(parts: OpenStore, deps: StoreDeps): void {
   const { files } = parts
   const to = files.minOffset

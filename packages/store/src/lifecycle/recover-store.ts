@@ -44,7 +44,9 @@ export interface RecoveryReport {
   damaged: readonly { from: number; to: number }[]
   /** See RecoveredLog. */
   endDoubtful: boolean
-  /** The files at the start of the log that the last run lacked, although they had not expired. */
+  /**
+   * The range of the files at the start of the log that have returned: the last run lacked them, but they had not expired.
+   */
   returned?: { from: number; to: number }
   tookMs: number
 }
@@ -231,7 +233,8 @@ function replayLog(
   dispatcher.createsLiteQueues = own !== null || crashed || queues.topicNames().all.size === 0
   dispatcher.onHole = (from, to) => holes.push([from, to])
   const seam = own?.files?.start ?? 0
-  // If retention has moved the start, the gap had records. Padding would differ from the replicas' copies of them.
+  // If it was retention that moved the start of the log to `seam`, the gap before `seam` once held records. The gap must
+  // not be padded then, because the padding would differ from the replicas' copies of those records.
   const hasCopies = hasReplicas(options, deps) && seam <= (own?.files?.expiredBelow ?? 0)
   const bridge = (from: number, to: number): number => {
     if (hasCopies || to < seam || !isSeam(files, from, seam)) return -1

@@ -25,7 +25,10 @@ export interface StoreDeps extends LossDeps {
   keepsApacheMark?: boolean
   /** For a Raft group: receives the control records, during recovery and whenever one is committed. */
   control?: ControlListener
-  /** For a Raft group: called for each copied range that the leader has lost, which may have had control records. */
+  /**
+   * For a Raft group: called for each hole that this member copies from the leader. The hole stands for a range that the
+   * leader has lost, and that range may have contained control records.
+   */
   afterHole?: (to: number) => void
   /**
    * Log offset below which the receiver of `control` has saved what it was told. The next start repeats the control

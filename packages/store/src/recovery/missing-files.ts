@@ -12,9 +12,9 @@ export interface LossDeps {
    * has a copy either. Must not throw.
    */
   beforeLoss?: (ranges: readonly { from: number; to: number }[], isFinal?: boolean) => void
-  /** Returns where the log would start if the ranges of earlier calls to `beforeLoss` returned. */
+  /** Returns where the log would start if the missing ranges that were passed to `beforeLoss` became available again. */
   formerStart?: (logStart: number) => number
-  /** Keeps the log start below which files were reported as missing, so that later starts repeat the report. */
+  /** Persists the log offset below which files were reported as missing, so that later starts repeat the report. */
   absence?: { below(): number | undefined; record(logStart: number): void }
   /** Whether a replica may still provide the lost range at this offset. */
   mayReturn?: (offset: number) => boolean

@@ -19,7 +19,7 @@ export interface StoreFacts {
   readonly files: readonly (ListedFile & { readonly lastRecord?: number })[]
   /** The values of apogee.checkpoint; null if there is none, or if it does not match Apache's checkpoint. */
   readonly own: ApogeeCheckpointValues | null
-  /** Without `own`: the oldest file that the log had in its last run, if the saved file ages tell. */
+  /** If `own` is null: the first offset of the log's oldest file in the last run, if config/fileAges.json shows it. */
   readonly formerStart: number | null
   /** A restore or a conversion has not finished. */
   readonly isRestoring: boolean
@@ -98,7 +98,7 @@ export function isEmptied({ files, hasQueuesBeyondLog }: StoreFacts): boolean {
   return files.length === 0 && !hasQueuesBeyondLog
 }
 
-/** Returns the starts of the files that an interrupted start has created in place of an emptied log. */
+/** Returns the first offsets of the files that an interrupted start created in place of a log deleted on purpose. */
 export function emptiedFiles({ crashed, files, own }: StoreFacts): number[] {
   const end = crashed ? (own?.files?.emptiedBelow ?? 0) : 0
   const isMissing = (start: number): boolean =>

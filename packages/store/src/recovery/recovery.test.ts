@@ -97,7 +97,8 @@ test('kills at random moments, again and again on one store, lose and double not
         sent.set(token, { offset: queueOffset, body })
         for (let k = prng.below(12); k > 0; k--) it.world.clock.step()
       }
-      // This test never yields, so the scrub of a killed store would resume on its dead disk afterwards.
+      // Disable the scrub. This test never yields to the event loop, so the scrub of a killed store would resume after the
+      // test, on a disk that has crashed.
       it = reopened(it.world, { scrubBytesPerSecond: 0 })
       const bodies = it.bodies()
       for (const [offset, body] of acknowledged) equal(bodies[offset], body, `seed ${seed}`)

@@ -49,7 +49,8 @@ export function readStoreFacts(disk: Disk, layout: LogLayout): StoreFacts {
 }
 
 function formerStartOf(disk: Disk, root: string, fileSize: number): number | null {
-  // A discarded log takes all of these files with it, and Apache's retention does not update the ages.
+  // The saved file ages cannot be trusted in two cases. One is that the log was discarded, which also removes all of the
+  // files below. The other is that Apache's broker has run, because its retention does not update the ages.
   const exists = (name: string): boolean => disk.exists(`${root}/${name}`)
   const checkpoints = ['apogee.checkpoint', 'checkpoint']
   if (![...checkpoints, SUMS_FILE].some(exists)) return null

@@ -105,7 +105,7 @@ test('a range without a copy is reported as lost once, and is repaired if a copy
   deepEqual([it.isIntact, it.listed, it.completions], [true, [], 1])
 })
 
-test('records that a returned file has replaced are repaired after its own range', async () => {
+test('damage that directly follows a repaired range, as a returned file leaves it, is repaired too', async () => {
   const it = new RepairScene([[0, 300]]).connect()
   it.corrupt(300, 500)
   await it.runFor(5000)

@@ -49,7 +49,7 @@ export class LogHoles {
   /** The end of the first hole in the file, which can also list repaired ones. */
   private firstSavedEnd: number
   private expiring: Promise<void> = Promise.resolve()
-  /** By the start of a file: when its holes were first found, and when it may be searched again. */
+  /** For each log file, by its first offset: when its holes were first found, and when it may be searched again. */
   private readonly searches = new Map<number, { foundMs: number; againMs: number }>()
   private isChecking = false
   /** The offset of a read that has failed during the check under way; −1 without one. */
@@ -71,12 +71,12 @@ export class LogHoles {
     return this.holes.at(-1)?.to ?? 0
   }
 
-  /** The holes as they are read now, oldest first. */
+  /** The parts of the holes that are not repaired yet, oldest first. */
   get all(): Hole[] {
     return this.holes.flatMap((hole) => this.unrepaired(hole) ?? [])
   }
 
-  /** See LogReplication.adoptHoles. They are not saved, because the master sends them with each connection. */
+  /** See LogReplication.adoptHoles. Adopted holes are not saved, because the master sends them on each connection. */
   adopt(offered: readonly Hole[]): void {
     const { files, repairs } = this.deps
     for (const hole of offered) {
@@ -149,7 +149,10 @@ export class LogHoles {
     return range === undefined ? null : { ...hole, from: Math.max(hole.from, range[0]) }
   }
 
-  /** Returns the part of a hole that follows its published part. That part must stay as it is, because replicas have it. */
+  /**
+   * Returns the part of a hole that follows the part already published. The published part must not change, because
+   * replicas have copied it.
+   */
   private unpublished(hole: FoundHole): FoundHole[] {
     let { from } = hole
     for (let known = this.next(from); known !== null && known.from <= from; known = this.next(from))

@@ -123,7 +123,10 @@ export class RangeRepair {
     return answer instanceof Uint8Array ? { ...none, from, bytes: answer } : { ...none, ...answer }
   }
 
-  /** Ends a run before the first intact record that it would overwrite, as the records of a diverged log can. */
+  /**
+   * Shortens a run of copied records so that it ends before the first intact local record that it would overwrite. Records
+   * from a diverged log can have other sizes, and so reach into an intact record.
+   */
   private async beforeIntact(run: Run): Promise<Run> {
     const end = this.at + run.bytes.length
     if (end === this.at) return run
@@ -251,7 +254,9 @@ export class RangeRepair {
     return isUnexplained && follows && left < (await this.sizeAt(fileEnd)) + RECORD_BLANK_MIN_SIZE
   }
 
-  /** Whether the consume queues have named messages in the damage at `at`. */
+  /**
+   * Whether the damage report lists messages, identified from the consume queues, for the damaged range that contains `at`.
+   */
   private get hasLostMessages(): boolean {
     const { at } = this
     return this.deps.damage.open.some(

@@ -56,7 +56,7 @@ test('a reader that skips one record of a larger range does not mark the rest as
   equal(it.events('messages_lost').length, 1)
 })
 
-test('a record of a larger range is logged as lost once, although readers skip it repeatedly', async () => {
+test('a record inside a larger damaged range is logged as lost once, although readers skip it repeatedly', async () => {
   const it = new RepairScene().connect('no_copy')
   it.scanFinds(100, 400)
   equal(await it.ends(it.readerFinds(100, { message }), 10), true)

@@ -58,7 +58,7 @@ export class RepairQueue {
   isStopped = false
   readonly deps: RepairQueueDeps
   private readonly ranges: RangeTable
-  /** Spans the ranges that readers may have skipped. */
+  /** One range that encloses all the ranges that readers may have skipped. */
   private skipped = { from: Number.POSITIVE_INFINITY, to: 0 }
   /** The repairs that readers wait for, and those that they may still start until `untilMs`, by the record's offset. */
   private readonly awaited = new Map<number, Promise<void>>()
@@ -223,7 +223,7 @@ export class RepairQueue {
       const isBoundary = from === this.servedTo || from === files.startOf(from)
       const piece = await findPiece(newScan(), from, limit)
       if (piece.bytes.length > 0) this.servedTo = from + piece.bytes.length
-      // The replica may now skip these messages, so this broker must learn of the loss too.
+      // The replica may now skip the messages that this broker could not provide, so this broker must record the damage.
       else if (isBoundary) this.examineServed(from)
       return piece
     }
@@ -242,7 +242,10 @@ export class RepairQueue {
     for (const { damage, read } of this.ranges.publish()) void this.announce(damage, read)
   }
 
-  /** Runs in the background, because the search for the end of the damage can outlast the replica's request. */
+  /**
+   * Checks the log at an offset that a replica has requested in vain, and reports any damage. Runs in the background,
+   * because the search for the end of the damage can take longer than the replica's request may.
+   */
   private examineServed(from: number): void {
     if (this.isExaminingServed) return
     this.isExaminingServed = true
@@ -328,7 +331,10 @@ export class RepairQueue {
     }
   }
 
-  /** A reader continues without this record. Readers repeat a batch after each of its repairs, and then skip it again. */
+  /**
+   * Called when a reader continues without this record. A reader repeats its batch after each repair in that batch, and
+   * then skips the same record again; `isRepeated` keeps the loss from being logged again.
+   */
   private skip(record: DamagedRange, isRepeated: boolean): void {
     const [range] = this.ranges.overlapping(record.from, record.to)
     if (range === undefined || range.state === 'lost' || range.state === 'skipped') return
@@ -386,7 +392,8 @@ export class RepairQueue {
       const outcome = await this.attempt(range, source)
       hasReturned ||= this.repairedBytes > repairedBytes && this.mayBeSkipped(range)
       if (outcome === 'no_copy') this.ranges.markLost(range.from, range.to)
-      // A file that has returned lacks the records that were appended to its placeholder.
+      // Check the log after the repaired range too. A log file that has returned replaces its placeholder file, and lacks
+      // the records that were appended to the placeholder.
       if (outcome === 'repaired' && isConfirmed(range))
         await this.examine(range.to).catch((err) => this.logFailure(range.to, err))
     }

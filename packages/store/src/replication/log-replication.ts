@@ -69,9 +69,12 @@ export interface LogReplication {
   awaitsRepair?(from: number, to: number): boolean
   /** Bytes of damaged ranges that were repaired since the start. */
   readonly repairedBytes?: number
-  /** The damaged parts that `read` gives as hole records, oldest first. */
+  /** The damaged ranges for which `read` returns hole records, oldest first. */
   readonly holes?: readonly Hole[]
-  /** Makes the parts that this log lacks too read as the master's hole records, so that a comparison finds them equal. */
+  /**
+   * Takes the master's holes. Where this log lacks the same range, `read` then returns the same hole records as on the
+   * master, so that a comparison of the two logs finds no divergence.
+   */
   adoptHoles?(holes: readonly Hole[]): void
 
   // For the master:

@@ -1,9 +1,12 @@
 import type { Clock } from '@apogee/env'
 
-/** The saved ages by the first offset of each file, relative to the root of the store. */
+/** The file that stores the age of each log file, keyed by its first offset. The path is relative to the store's root. */
 export const AGES_FILE = 'config/fileAges.json'
 
-/** Returns the start of the oldest file in saved ages, or null if they list none. Throws the errors of JSON.parse. */
+/**
+ * Returns the first offset of the oldest log file that `saved`, the content of AGES_FILE, lists; null if it lists none.
+ * Throws the errors of JSON.parse.
+ */
 export function oldestFileIn(saved: string): number | null {
   const starts = Object.keys(JSON.parse(saved) as object).map(Number)
   const oldest = starts.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)

@@ -87,8 +87,8 @@ class ImageChecker {
   /** The unsynced records that recovery has reported as damaged. */
   private torn: readonly Attempt[] = []
   /**
-   * The second power failure came before the first checkpoint. The store cannot tell that from a lost checkpoint, so it
-   * reports a torn record and keeps the following ones.
+   * Whether the second power failure came before the first checkpoint. The store cannot distinguish this case from a lost
+   * checkpoint, so it reports a torn record as damage and keeps the records that follow it.
    */
   private lacksCheckpoint = false
 
