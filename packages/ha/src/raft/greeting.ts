@@ -60,7 +60,10 @@ export interface NodeGreeting extends LogGreeting {
   readonly startBefore?: number | undefined
   /** In the answer to a greeting: the part of the committed log that the other node has acknowledged to this one. */
   readonly acknowledged?: LogPlace | undefined
-  /** In the answer to a greeting: this node has found that both logs differ. Damage can hide that from the other one. */
+  /**
+   * In the answer to a greeting: this node has found that the logs of the two nodes have diverged. Damage to a log can keep
+   * the other node from detecting the divergence itself.
+   */
   readonly hasDiverged?: boolean | undefined
   /** dLegerBootstrap. */
   readonly bootstraps?: boolean

@@ -2,7 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { MissedRanges } from './missed-ranges.ts'
 
-test('a record is missed if it ends between the ends of two logs, whichever is longer', () => {
+test('a record counts as missed if it lies between the ends of two logs, whichever log is longer', () => {
   const missed = new MissedRanges()
   missed.compared(100, 200)
   missed.compared(500, 400)
@@ -13,7 +13,7 @@ test('a record is missed if it ends between the ends of two logs, whichever is l
   )
 })
 
-test('an empty member has missed nothing that it could serve', () => {
+test('no range is recorded for a member with an empty log, because it has served no reads', () => {
   const missed = new MissedRanges()
   missed.compared(0, 200)
   equal(missed.includes(100), false)

@@ -1,18 +1,18 @@
-/** The newest ranges are kept. */
+/** When there are more ranges than this, the oldest are dropped. */
 const RANGES_MAX = 64
 
 /**
- * The parts of the log that one member had and another lacked when they connected. The lagging member may have served
- * reads meanwhile, from topics that such a part deletes.
+ * The ranges of the log that one member had and another member lacked when the two connected. Such a range may contain the
+ * deletion of a topic, and the lagging member may have continued to serve reads from that topic.
  */
 export class MissedRanges {
   private ranges: readonly (readonly [from: number, to: number])[] = []
 
-  /** Takes the ends of the two logs. An empty member has served nothing. */
+  /** Records the range between the ends of two logs. An empty log is ignored, because its member has served no reads. */
   compared(end: number, otherEnd: number): void {
     const [from, to] = [Math.min(end, otherEnd), Math.max(end, otherEnd)]
     if (from === 0 || from === to) return
-    // A link that fails again and again must not evict the older ranges.
+    // Drop the ranges that the new one contains, so that a link that reconnects repeatedly does not evict older ranges.
     const others = this.ranges.filter((one) => one[0] < from || one[1] > to)
     this.ranges = [...others, [from, to] as const].slice(-RANGES_MAX)
   }

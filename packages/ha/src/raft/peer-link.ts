@@ -96,7 +96,7 @@ export class PeerLink {
   private announced: string | undefined | null = null
   /** Whether the other node was found to have another log, and has not connected with a fitting one since. */
   hasDivergedLog = false
-  /** Called when this node finds a divergence. The other node must then connect again, to learn of it. */
+  /** Called when this node finds a divergence. The other node must then reconnect, to be told of the divergence. */
   onDivergence: () => void = () => {}
   /** The `pairKey` of the logs that this node itself has found to differ. */
   private divergedPair: string | null = null
@@ -208,7 +208,10 @@ export class PeerLink {
     return this.divergedPair === this.pairKey(other)
   }
 
-  /** Identifies both logs. It changes when one of them is replaced, but not when one grows within its term. */
+  /**
+   * Returns a key for the pair of this node's log and the other node's log. The key changes when either log is replaced,
+   * but not when a log grows within its term.
+   */
   private pairKey({ log }: NodeGreeting): string {
     return JSON.stringify([this.host.logVersion, log?.kept, log?.terms.at(-1)])
   }

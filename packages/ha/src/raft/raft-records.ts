@@ -108,10 +108,11 @@ export class RaftRecords {
   ): void {
     const { core, raftLog } = this.deps
     // The commit of this record ends the members' doubt, so a later leader could not tell that there was a loss.
-    // A leader that lacks records may not know their queue offsets, and then uses them again.
+    // A leader that lacks records also reports a loss, because it may not know their queue offsets and would reuse them.
     const hasLoss = hasAcceptedLoss || mayLackCommits(core) || raftLog.lacksRecords
     const loss = hasLoss ? { lossAtMs: wallMs } : {}
-    // The whole group may have restarted, and its stores may be older snapshots of their volumes.
+    // If this node has seen no leader since it started, the whole group may have restarted, possibly from older snapshots
+    // of its volumes. The term record says so, and the brokers then check the positions of consumers.
     const start = isFirstLeader && core.terms.length > 0 ? { startAtMs: wallMs } : {}
     const about = JSON.stringify({ term, leader, voters: core.members.voters, ...loss, ...start })
     if (raftLog.append(Buffer.from(`term\n${about}`))) return

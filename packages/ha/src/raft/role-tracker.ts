@@ -34,7 +34,7 @@ export class RoleTracker {
   private role: RaftRole = 'follower'
   private term = 0
   private lastLeader: NodeId | null = null
-  /** Whether another node has led the group since this node started, or this node has led it with a commit. */
+  /** Whether, since this node started, another node has been the leader or this node has committed as the leader. */
   private hasSeenLeader = false
   /** End of what this node has written as the leader, and may have sent to others. */
   private ledEnd = -1

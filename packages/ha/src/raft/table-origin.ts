@@ -85,8 +85,8 @@ export class TableOrigin {
   }
 
   /**
-   * Tells whether a member has run without the change of the tables that ends at `offset`. `unknown`: the change is older
-   * than this process, or a member has not greeted it.
+   * Tells where the members stood relative to the table change whose record ends at `offset`. `behind`: a member has run
+   * without the change. `unknown`: the change is older than this process, or a member has not greeted this process yet.
    */
   standingAt(offset: number): 'beyond' | 'behind' | 'unknown' {
     if (this.missed.includes(offset)) return 'behind'
@@ -159,8 +159,9 @@ export class TableOrigin {
   }
 
   /**
-   * This node has copied a hole that ends at `to`, and may have missed control records. Its tables must not replace
-   * those of a member that has applied them. The greeting makes the leader write a snapshot.
+   * Called when this node has copied a hole that ends at `to`, and so may have missed control records. This node's tables
+   * must not replace the tables of a member that has applied those records. The node sends a new greeting, which makes the
+   * leader write a snapshot.
    */
   passedHole(to: number): void {
     const { changed, node, peers } = this.deps

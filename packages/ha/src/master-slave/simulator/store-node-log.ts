@@ -87,8 +87,8 @@ class StoreNodeLog implements NodeLog {
   }
 
   /**
-   * After a power failure, a store may keep the unsynced records that follow a torn one, and leave that for the broker to
-   * repair. These nodes have no broker, so their power failures take the following records too.
+   * After a power failure, a store may keep the unsynced records that follow a torn record, and rely on the broker to
+   * repair the torn one. The simulated nodes have no broker, so this erases the log from the torn record on.
    */
   private eraseTornTail(): void {
     const { disk } = this.host
