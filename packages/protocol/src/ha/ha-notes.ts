@@ -20,7 +20,7 @@ export interface HaStoreNote {
   readonly expiredBelow?: number
   /** The points at which this side's log continues after a loss, each as offset, wall time, and 1 for a fork. */
   readonly losses?: readonly HaLoss[]
-  /** The last parts of this side's log that read as hole records, each as start, end and store time. */
+  /** The newest damaged ranges of this side's log that it sends as hole records, each as start, end and store time. */
   readonly holes?: readonly (readonly [from: number, to: number, storeMs: number])[]
   /** The parts of the log that consumers may have skipped because no broker had them, each as start and end. */
   readonly skipped?: readonly (readonly [from: number, to: number])[]

@@ -83,8 +83,8 @@ export const ViewMessageRequestHeader = {
    */
   copyEnd: 'long?',
   /**
-   * Apogee only, with `copyEnd`: the sender's log is not proven to be a copy, so it may be the former master. A promoted
-   * master then leaves out the records that it has written itself.
+   * Apogee only, with `copyEnd`: the sender's log has not been verified as a copy of the receiver's, so the sender may be
+   * the former master. A receiver that was promoted to master then omits the records that it has written itself.
    */
   mayHaveDiverged: 'boolean?',
   /** Apogee only: a message that still waits is shown under its own topic, as QUERY_MESSAGE shows it. */
