@@ -62,7 +62,8 @@ export class Truth {
    */
   leads(node: SimRaftNode, term: number, nodes: readonly SimRaftNode[]): void {
     const other = this.leaders.get(term)
-    // If the first leader lost its disk before any node had its entries, the group bootstraps again and may reuse the term.
+    // A term may have a second leader if the first leader lost its disk before any other node had its entries. The group
+    // then bootstraps again, and may reuse the term.
     const isTraceless =
       this.end === 0 &&
       nodes.some(({ damages, id }) => id === other && damages > 0) &&
