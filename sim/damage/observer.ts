@@ -70,7 +70,7 @@ export class Observer {
     })
   }
 
-  /** Makes the broker check transactions back with this producer. */
+  /** Registers this client as a producer, so that the broker sends it transaction checks. */
   private async sendHeartbeat(): Promise<void> {
     const producerDataSet = [{ groupName: PRODUCER_GROUP }]
     const heartbeat = { clientID: 'observer', producerDataSet, consumerDataSet: [] }

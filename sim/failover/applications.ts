@@ -91,7 +91,7 @@ export class Applications {
     }
   }
 
-  /** Returns a test for the bodies of the sends that begin after this call. */
+  /** Returns a predicate that tells whether a message body belongs to a send that began after this call. */
   sendsFromNow(): (body: string) => boolean {
     const first = this.count
     return (body) => Number.parseInt(body.slice(1), 10) >= first

@@ -147,7 +147,8 @@ export class Events {
     const current = CLIENTS.filter(
       (group) => consumers === 'running' && !ledger.missing(older, [group]),
     )
-    // The old leader may have stored the message of an earlier send, and made it invisible for POP.
+    // Only sends that begin from now on have a deadline. The old leader may have stored the message of an earlier send, and
+    // made that message invisible to POP consumers.
     const isLater = applications.sendsFromNow()
     for (const _ of applications.java.routes.get(TOPIC)!.write) void applications.send('java')
     await cluster.sleep(SEND_GAP_MS)

@@ -7,7 +7,7 @@ import { finish, perform } from './play.ts'
 import { Scene } from './scene.ts'
 
 for (const later of [['consume'], ['consume', 'send', 'restart a0']]) {
-  test(`a slave returns a log whose loss was acknowledged, after: ${later.join(', ')}`, async () => {
+  test(`a master recovers its log from a slave although the loss was acknowledged, after: ${later.join(', ')}`, async () => {
     const scene = new Scene('async', 1)
     const history = new History(scene, true)
     const play = async (): Promise<void> => {

@@ -100,7 +100,10 @@ export function readLog(history: History, fields: object): void {
   if (id !== undefined) history.memberToEmpty = `a${id}`
 }
 
-/** `doctor` cannot reach unregistered members, and refers to their logs. Resolves to whether these had advice. */
+/**
+ * Follows the advice in the servers' logs, to which `doctor` refers when it cannot reach unregistered members. Resolves to
+ * whether the logs had advice to follow.
+ */
 async function followLogs(history: History, findings: readonly Finding[]): Promise<boolean> {
   const { memberToEmpty, scene } = history
   history.memberToEmpty = null
@@ -114,7 +117,10 @@ async function followLogs(history: History, findings: readonly Finding[]): Promi
 
 const STUCK = /if it keeps logging replica_stuck/
 
-/** A replica may be stuck only inside a range that the operator has given up. Anywhere else, that is a failure. */
+/**
+ * Whether the finding is about a stuck replica whose log ends inside a range that the operator has acknowledged as lost. A
+ * replica that is stuck anywhere else fails the history.
+ */
 function isStuckInLoss(history: History, finding: Finding): boolean {
   if (!STUCK.test(finding.text)) return false
   const end = serverOf(history, finding).services?.store.maxPhysicalOffset ?? -1
@@ -282,7 +288,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /`apogee standby switch` to make this site the primary/,
     (history) => {
       const { primary } = history.scene
-      // The refusal names --accept-loss, which the operator adds if nothing else helps.
+      // A refused switch suggests --accept-loss. The operator adds that flag if nothing else helps.
       if (++history.advisedSwitches > PLANNED_TRIES) return history.switchTo(primary, true)
       if (!hasOnlyStandbys(history)) return history.switchTo(primary, false)
       return history.switchTo(primary === 'a' ? 'b' : 'a', true)

@@ -85,7 +85,7 @@ const EXEMPTIONS: readonly Exemption[] = [
       ledger.has('promotion') &&
       ((consumer === 'prompt' &&
         brokers.every(({ services }) => services?.siteFile.state.epoch === 0)) ||
-        // The old site has lost its last messages as well, so the logs do not differ.
+        // Here the old site has lost its last messages as well, so a comparison of the two sites' logs finds no divergence.
         (hasReadDestroyed === true &&
           ledger.has('gap') &&
           ledger.has('older offsets', 'no config'))),
@@ -97,7 +97,8 @@ const EXEMPTIONS: readonly Exemption[] = [
     applies: ({ brokers, ledger }, { consumer, wereLost }) =>
       (wereLost === true ||
         ledger.has('unmounted') ||
-        // After its first restore, a master does not know that a slave which is down has a copy.
+        // The store was restored more than once. After the first restore, the master reported messages as lost, because it
+        // did not know that a slave that was down had a copy.
         (ledger.has('skipped loss') && brokers.some(({ rollbacks }) => rollbacks > 1))) &&
       consumer !== 'restarted' &&
       ledger.has('rollback'),

@@ -21,7 +21,7 @@ export class History {
   /** The broker names whose standby the operator has promoted in order to keep the standby's log. */
   readonly switchedNames: Set<string> = new Set()
   advisedSwitches = 0
-  /** The Raft member that a server's log has last advised to start with an empty store. */
+  /** The Raft member that should be started with an empty store, according to the latest advice in a server's log. */
   memberToEmpty: string | null = null
 
   constructor(scene: Scene, keepsMaster: boolean) {

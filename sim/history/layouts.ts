@@ -110,12 +110,12 @@ export function preparedStates(layout: Layout): Map<string, readonly string[]> {
   if (isPair(layout)) states.set('alone', [...filled, 'stop a1', 'restart a0'])
   if (isPair(layout)) states.set('promoted', [...filled, 'promote a1'])
   if (['single', 'async', 'raft', 'single+standby'].includes(layout)) {
-    // Consumers have passed the messages of a log that can return on any server.
+    // Every server runs without its log volume, and consumers have skipped its messages. Any volume can be mounted again.
     const unmounts = machinesOf(layout).map(({ name }) => `unmount the log of ${name}`)
     states.set('unmounted', [...filled, 'stop all', ...unmounts, 'restart all', 'consume'])
   }
   if (['async', 'raft', 'single+standby'].includes(layout)) {
-    // Consumers have skipped a message whose only intact copy can return on the master.
+    // Consumers have skipped a message whose only intact copy is on the master's unmounted log volume.
     const replicas = machinesOf(layout).slice(1)
     const flips = replicas.map(({ name }) => `flip a bit in the middle message of ${name}`)
     const loss = ['stop all', ...flips, 'unmount the log of a0', 'restart all']

@@ -115,7 +115,7 @@ export class Oracle {
       const [own, masters] = [replica, master].map((one) => this.inLog(one))
       // A replica with a full disk cannot repair its first files. That is a violation only for unconsumed messages.
       const isNeeded = (name: string): boolean => !replica.hadFullDisk || !consumed.has(name)
-      // The master can still have the waiting record of a delayed message whose delivered copy was destroyed.
+      // The master can still have the original record of a delayed message after the delivered copy was destroyed.
       const isKept = (name: string): boolean => masters!.has(name) && !this.destroyed.has(name)
       const lacking = protectedMessages.filter(
         ({ name }) => isKept(name) && !own!.has(name) && isNeeded(name),
@@ -148,7 +148,7 @@ export class Oracle {
     for (const topic of TOPICS) {
       const min = masters.minOffset(topic, 0)
       const offsets = Array.from({ length: masters.maxOffset(topic, 0) - min }, (_, i) => min + i)
-      // The entry of a lost message can have the position of another record.
+      // Group the queue offsets by log position, because the entry of a lost message can point to another message's record.
       for (const [position, all] of Map.groupBy(offsets, (one) =>
         masters.positionOf(topic, 0, one),
       )) {

@@ -65,7 +65,8 @@ export async function finish(history: History): Promise<void> {
   }
   await (scene.ledger.has('fault') ? scene.scrub() : scene.calm())
   await followAllAdvice(history, false)
-  // The operator may have given up a range just before a replica's next request for it.
+  // Wait for the next repair attempt: the operator may have acknowledged the loss of a range just before a replica requests
+  // that range again.
   if (scene.brokers.some(({ values }) => values.acknowledgedLosses))
     await scene.comes(() => scene.brokers.every(hasWholeLog), REPAIR_PAUSE_MS)
   await checkSites(history)
@@ -82,7 +83,10 @@ export async function finish(history: History): Promise<void> {
   for (const server of scene.brokers) await followOfflineAdvice(history, server)
 }
 
-/** Follows the manual: the logs of several brokers return one at a time, so that each can repair what its files replace. */
+/**
+ * Mounts the log volumes one broker at a time, as the manual advises. The returned files replace records that the broker
+ * has written meanwhile, and it must be able to repair those from the other brokers.
+ */
 async function mountAll(history: History): Promise<void> {
   const { scene } = history
   const [first, ...others] = scene.servers.filter(({ unmounted }) => unmounted !== null)

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import { runPlan } from './run.ts'
 import { history } from './script.ts'
 
-/** Both data members give a range up, and consumers skip it. The unmounted volume of a1 still has it. */
+/** Both data members declare a log range lost, and consumers skip it. The unmounted volume of a1 still has the range. */
 const SKIPPED = [
   'stop a0',
   'unmount the log of a1',
@@ -22,19 +22,19 @@ async function countRewinds(steps: readonly string[]): Promise<number> {
   return rewinds
 }
 
-test('a Raft group rewinds once when a new leader has messages that were skipped', async () => {
+test('a Raft group rewinds consumers once when a new leader has messages that they skipped', async () => {
   equal(await countRewinds(SKIPPED), 1)
 })
 
-test('a Raft group rewinds once when its leader repairs messages that were skipped', async () => {
+test('a Raft group rewinds consumers once when its leader repairs messages that they skipped', async () => {
   equal(await countRewinds([...SKIPPED, 'stop a1', 'mount the log of a1']), 1)
 })
 
-test('a Raft leader rewinds a group that had no offset before another leader skipped its messages', async () => {
+test('a Raft leader rewinds a consumer group that had no offset before it skipped messages under another leader', async () => {
   equal(await countRewinds([...SKIPPED, 'start a1', 'stop a1']), 1)
 })
 
-test('every member fetches the oldest files when they return on one of them', async () => {
+test('every member fetches the oldest log files when they return on one member', async () => {
   const unmounts = ['a0', 'a1', 'a2'].map((name) => `unmount the log of ${name}`)
   const outage = ['stop all', ...unmounts, 'restart all', 'wait for 11 minutes', 'consume']
   const steps = [...outage, 'mount the log of a1', 'wait for 11 minutes', 'wait for 11 minutes']

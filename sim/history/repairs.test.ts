@@ -4,7 +4,7 @@ import { describe, test } from 'node:test'
 import { runPlan } from './run.ts'
 import { history } from './script.ts'
 
-describe('a range that both logs lack is no divergence after a backup has made it a hole on the master', () => {
+describe('a range that both logs lack is not reported as a divergence after a backup made it a hole on the master', () => {
   history('async', 'filled', ['empty the test cluster', 'back up', 'restart a0'], { seed: 76240 })
 })
 
@@ -31,7 +31,7 @@ describe("a repair does not overwrite intact messages with a diverged slave's re
   )
 })
 
-describe('a repaired message is reported if a returned file has a message at its queue offset', () => {
+describe('a repaired message is reported as lost if a returned file has another message at its queue offset', () => {
   history(
     'single+standby',
     'unmounted',
@@ -40,7 +40,7 @@ describe('a repaired message is reported if a returned file has a message at its
   )
 })
 
-describe('a leader does not take lost messages for padding because its follower ends before them', () => {
+describe("a leader does not mistake lost messages for padding when its follower's log ends before them", () => {
   history(
     'witness',
     'degraded',
@@ -54,7 +54,7 @@ describe('a leader does not take lost messages for padding because its follower 
   )
 })
 
-test('a master that needs a lost record for its start is refused while its slave is down', async () => {
+test('a master refuses to start if it needs a lost record and its slave is down', async () => {
   const steps = ['stop all', 'delete commitlog of a0', 'delete consumequeue of a0', 'start a0']
   const lines: string[] = []
   const plan = { seed: 1, keepsMaster: true, layout: 'async', from: 'aged', steps } as const
@@ -86,7 +86,7 @@ describe('a master that repeats a deletion at its start waits for the rebuild of
   )
 })
 
-describe('the messages of a recreated topic are resent if the leader has lost the record of its deletion', () => {
+describe("the messages of a recreated topic are resent if the leader has lost the record of the topic's deletion", () => {
   history(
     'witness',
     'degraded',
@@ -138,6 +138,6 @@ describe("a former master does not hide its divergence by repairing its log with
   })
 })
 
-describe('a snapshot that was taken without the log volume needs that volume after its restore', () => {
+describe('a broker restored from a snapshot taken while its log volume was unmounted needs that volume mounted again', () => {
   history('single', 'unmounted', ['back up', 'mount the log of a0', 'roll a0 back to its snapshot'])
 })

@@ -9,7 +9,7 @@ function outage(replica: string): string[] {
   return ['stop all', ...unmounts, 'restart all', 'consume']
 }
 
-describe('a promoted replica rewinds consumers for files that have returned only there', () => {
+describe('a promoted replica rewinds consumers when missing log files have returned only on that replica', () => {
   history('single+standby', 'aged', [...outage('b0'), 'mount the log of b0', 'switch to b'])
   history('single+standby', 'aged', [
     ...outage('b0'),
@@ -34,7 +34,7 @@ test('a promoted replica does not repeat the rewind of its master', async () => 
   deepEqual(events, ['returned'])
 })
 
-describe('a switch is refused if files have just returned that the standby lacks', () => {
+describe('a site switch is refused if the standby lacks log files that have just returned on the primary', () => {
   history(
     'single+standby',
     'filled',
@@ -45,7 +45,7 @@ describe('a switch is refused if files have just returned that the standby lacks
   )
 })
 
-describe('a standby that founds a Raft group with an older config/ rewinds its groups', () => {
+describe('a standby that founds a Raft group with an older config/ rewinds its consumer groups', () => {
   history(
     'witness+standby',
     'aged',
@@ -54,7 +54,7 @@ describe('a standby that founds a Raft group with an older config/ rewinds its g
   )
 })
 
-describe('running consumers are rewound when an older config/ lacks the break of a promotion', () => {
+describe('running consumers are rewound when an older config/ lacks the log break that a promotion recorded', () => {
   history(
     'single+standby',
     'after a disaster',

@@ -1,4 +1,5 @@
-// Histories in which neither a master nor its replica has some messages, which return later. See scripts.test.ts.
+// Histories in which some messages are missing on both a master and its replica, and become available again later.
+// See scripts.test.ts.
 import { doesNotMatch, equal, match } from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Layout } from './layouts.ts'
@@ -21,12 +22,12 @@ async function traceOf(layout: Layout, from: string, steps: string[], seed = 1):
 
 describe('a promoted replica rewinds consumers when messages return that its master had lost', () => {
   history('async', 'filled', [...skipAfter('delete the middle log file of a1'), 'promote a1'])
-  // The slave then records the loss after it has copied the offsets of the consumers that skipped the message.
+  // Here the slave records the loss only after it has copied the offsets of the consumers that skipped the message.
   history('async', 'skipped', ['delete config of a1', 'promote a1'])
   history('async', 'unmounted', ['promote a1'], { seed: 114244 })
 })
 
-test('a promoted slave rewinds consumers over a returned message without a restart by the operator', async () => {
+test('a promoted slave rewinds consumers to a returned message without the operator restarting it', async () => {
   const [beforeAdvice] = (await traceOf('async', 'skipped', ['promote a1'])).split(
     'operator follows',
   )
@@ -49,7 +50,7 @@ describe("a promoted slave rewinds the running consumers that have not yet seen 
   history('async', 'unmounted', ['mount the log of a0', 'promote a1'])
 })
 
-describe('a standby fetches its lost first log file when that returns on the primary', () => {
+describe('a standby fetches its lost first log file when that file returns on the primary', () => {
   const steps = skipAfter('delete the first log file of b0')
   history('single+standby', 'filled', [...steps, 'mount the log of a0', 'consume', 'switch to b'])
 })
@@ -66,7 +67,7 @@ test('a standby reports no loss while its primary waits for a member that has th
   doesNotMatch(trace, /log_range_lost/)
 })
 
-describe('a former leader does not vouch for a position that it served before messages returned', () => {
+describe('a former leader does not trust a consumer position that it served before lost messages returned', () => {
   const slowRestart = 'restart a0, and consume while reads of its consumequeue are slow'
   const steps = [
     'consume',
@@ -80,7 +81,7 @@ describe('a former leader does not vouch for a position that it served before me
   })
 })
 
-describe('consumers are rewound although the broker that knew of their skip has not kept the messages', () => {
+describe('consumers are rewound even if the broker that recorded the skipped messages no longer has those messages', () => {
   history(
     'single+standby',
     'skipped',
@@ -94,15 +95,15 @@ describe('consumers are rewound although the broker that knew of their skip has 
   })
 })
 
-describe('a starting master does not take the offset that a consumer has committed to its slave in spite of a rewind', () => {
+describe('a starting master ignores an offset that a consumer committed to the slave after missing a rewind', () => {
   history('async', 'skipped', ['mount the log of a0', 'stop a0', 'consume'], { seed: 2000105 })
 })
 
-describe('a master that has lost config/ learns of its own rewind from its slave', () => {
+describe('a master that has lost config/ learns from its slave that it had rewound consumers', () => {
   history('async', 'skipped', ['mount the log of a0', 'delete config of a0'], { seed: 2001110 })
 })
 
-describe('the scrub finds a hole record that has returned in place of a repaired message', () => {
+describe('the scrub finds a hole record that a returned log file has put in place of a repaired message', () => {
   history('raft', 'skipped', ['give a1 an empty volume', 'kill a1', 'unmount the log of a1'], {
     seed: 2000292,
   })

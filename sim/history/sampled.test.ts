@@ -4,7 +4,7 @@ import { describe, test } from 'node:test'
 import { runPlan } from './run.ts'
 import { history } from './script.ts'
 
-describe('a master rewinds its groups when an unknown slave provides a lost message', () => {
+describe('a master rewinds consumer groups when a slave that it did not know of provides a lost message', () => {
   history('async', 'alone', [
     'restore the backup on a0',
     'flip a bit in the middle message of a0',
@@ -12,7 +12,7 @@ describe('a master rewinds its groups when an unknown slave provides a lost mess
   ])
 })
 
-describe('an offset table from before a deletion is not taken for a hand-written one', () => {
+describe("an offset table from before a topic's deletion is not mistaken for a manually edited table", () => {
   history(
     'masters+standby',
     'aged',
@@ -39,7 +39,7 @@ describe("a master's older offset table does not revive the offsets of a recreat
   )
 })
 
-describe('repaired records behind a lost one are added to their queue', () => {
+describe('repaired records that follow a lost record are added to their queue', () => {
   history(
     'raft',
     'aged',
@@ -75,7 +75,7 @@ describe('records that a repair copies from a diverged log are served', () => {
   )
 })
 
-describe('a group that skips a message before its range counts as lost is rewound', () => {
+describe('a consumer group that skips a damaged message before its range is declared lost is rewound', () => {
   history('async', 'degraded', [
     'delete config of a0',
     'misdirect a write to the middle message of a0',
@@ -86,7 +86,7 @@ describe('a slave reuses the queue offset of a record that a repair has replaced
   history('async', 'promoted', ['delete the middle log file of a0', 'roll a1 back to its snapshot'])
 })
 
-describe('consumers that have read a deleted topic at a slave that missed its recreation are rewound', () => {
+describe("consumers are rewound after reading a deleted topic from a slave that missed the topic's recreation", () => {
   history('sync', 'alone', ['recreate the topic', 'send', 'send', 'stop a0', 'start a1'], {
     seed: 28026,
     keepsMaster: false,
@@ -148,7 +148,7 @@ describe('a replica serves a recreated topic whose first message is in a hole', 
   )
 })
 
-describe('an offset table from before a lost deletion record causes no skip', () => {
+describe('consumers skip nothing if the offset table predates a topic deletion whose record is lost', () => {
   history(
     'masters',
     'aged',
@@ -157,7 +157,7 @@ describe('an offset table from before a lost deletion record causes no skip', ()
   )
 })
 
-describe('queues that are deleted while the log is unmounted keep their ends', () => {
+describe('consume queues that are deleted while the log is unmounted keep their end offsets', () => {
   history(
     'single',
     'aged',
@@ -211,7 +211,7 @@ describe('a repair replaces the units of a deleted topic', () => {
   )
 })
 
-describe('a standby is not truncated inside a record', () => {
+describe("a standby's log is not truncated in the middle of a record", () => {
   history(
     'sync+standby',
     'switched',
@@ -233,7 +233,7 @@ describe('a repair adds no unit of a deleted topic to the end of the new queue',
   })
 })
 
-describe('consumers are rewound after the record of a loss was reverted', () => {
+describe('consumers are rewound after the file that recorded a loss was replaced by an older copy', () => {
   history(
     'single',
     'filled',
@@ -256,7 +256,7 @@ describe('a replica follows a master that reuses the offset of a damaged message
   )
 })
 
-describe('a member does not pad a returned log file whose rest the others have', () => {
+describe('a member repairs the end of a returned log file from the other members instead of padding it', () => {
   history(
     'raft+standby',
     'switched',
@@ -272,7 +272,7 @@ describe('a member does not pad a returned log file whose rest the others have',
   )
 })
 
-describe('a leader repairs its log from the followers that wait for it', () => {
+describe('a leader repairs its log from followers that are waiting for its damaged records', () => {
   history(
     'raft',
     'degraded',
@@ -303,7 +303,7 @@ test('a crashed master without its log accepts no message until its slave return
   match(lines.join('\n'), /a0 refuses to start: STORE_REPAIR_PENDING/)
 })
 
-describe('an offset table from before a deletion on Apache causes no skip', () => {
+describe("consumers skip nothing if the offset table predates a topic deletion on Apache's broker", () => {
   history(
     'masters',
     'filled',
@@ -312,7 +312,7 @@ describe('an offset table from before a deletion on Apache causes no skip', () =
   )
 })
 
-describe('consumers are rewound to the fork of a diverged slave', () => {
+describe("consumers are rewound to the point at which a slave's log diverged", () => {
   history(
     'sync',
     'filled',
@@ -345,7 +345,7 @@ describe('doctor has a remedy for a replica whose log ends inside a lost range',
   history('raft', 'filled', ['stop all', ...unmounts, 'restart all', ...later], { seed: 113 })
 })
 
-describe('a consumer whose commit of a skip was lost is rewound', () => {
+describe('a consumer that skipped messages is rewound even if its offset commit was lost', () => {
   const unmounts = ['a0', 'a1', 'a2'].map((name) => `unmount the log of ${name}`)
   const later = ['consume', 'restart a2', 'kill a2', 'consume', 'check the store of a1', 'start a2']
   history('raft', 'filled', ['stop all', ...unmounts, 'restart all', ...later], {
@@ -362,7 +362,7 @@ describe('a rewind reaches a running consumer after the master has restarted aga
   })
 })
 
-describe('the offsets of a slave that has missed a rewind do not undo it', () => {
+describe('a rewind is not undone by the offsets of a slave that has missed the rewind', () => {
   const outage = ['stop all', 'unmount the log of a0', 'unmount the log of a1', 'restart all']
   const failover = ['cut the links of a1', 'send', 'kill a0', 'promote a1']
   history('async', 'filled', [...outage, 'consume', ...failover], {
@@ -376,7 +376,7 @@ describe('the offsets of a slave that has missed a rewind do not undo it', () =>
   })
 })
 
-describe('a master whose empty log starts inside that of a slave copies all of it', () => {
+describe("an empty master copies its slave's whole log, even if its own log starts at a later offset", () => {
   history('async', 'promoted', ['give a1 an empty volume', 'send', 'delete commitlog of a1'], {
     seed: 61132,
     keepsMaster: false,
@@ -392,7 +392,7 @@ describe('a replica whose tables may lack a deletion copies the whole log after 
   )
 })
 
-describe('a repair across a recreation drops the entries of the deleted topic', () => {
+describe('a repair of a range in which a topic was recreated drops the queue entries of the deleted topic', () => {
   history(
     'witness+standby',
     'aged',
@@ -415,7 +415,7 @@ describe('a repair of the log does not wait for the rebuild of a queue', () => {
   )
 })
 
-describe('a restored primary that has standbyOf since a switch can be promoted', () => {
+describe('a restored primary can be promoted although an earlier site switch left standbyOf set', () => {
   const switches = ['switch to b', 'follow the advice', 'switch to a']
   history('single+standby', 'filled', [
     ...switches,
@@ -434,7 +434,7 @@ describe('a master with an older log and config serves the repaired messages of 
   )
 })
 
-describe('a replica serves a recreated topic whose first messages expired before their repair', () => {
+describe('a replica serves a recreated topic whose first messages expired before they could be repaired', () => {
   history('async', 'aged', ['expire', 'put back the older commitlog of a1'], {
     seed: 171049024,
     keepsMaster: false,
@@ -459,7 +459,7 @@ describe('a kill during the first save after Apache has run leaves no checksum m
   )
 })
 
-describe('a restored master rewinds consumers over a loss in the log that it recovers from its slave', () => {
+describe('a restored master rewinds consumers for a loss that is recorded in the log it recovers from its slave', () => {
   history(
     'sync+standby',
     'after a disaster',
@@ -468,7 +468,7 @@ describe('a restored master rewinds consumers over a loss in the log that it rec
   )
 })
 
-describe('a rebuild keeps a queue whose recreation is in a lost part of the log', () => {
+describe('a rebuild keeps the new queue of a topic that was recreated in a lost part of the log', () => {
   history(
     'sync',
     'aged',
@@ -482,14 +482,14 @@ describe('a rebuild keeps a queue whose recreation is in a lost part of the log'
   )
 })
 
-describe('consumers receive the first files that a master has lost with its checkpoint', () => {
+describe('consumers receive the messages of the first log files that a master lost together with its checkpoint', () => {
   const steps = ['stop a0', 'delete the first log file of a0', 'delete apogee.checkpoint of a0']
   history('single+standby', 'filled', [...steps, 'start a0', 'consume', 'switch to b'])
   history('sync', 'filled', [...steps, 'start a0', 'consume', 'promote a1'])
   history('raft', 'filled', [...steps, 'start a0', 'consume', 'stop a0'])
 })
 
-describe("doctor's advice restores the first files that a master has lost with all evidence of them", () => {
+describe("doctor's advice restores a master's first log files when the evidence of their loss is gone too", () => {
   const losses = ['the first log file', 'apogee.checkpoint', 'lock']
   const steps = ['stop a0', ...losses.map((what) => `delete ${what} of a0`), 'start a0', 'consume']
   for (const layout of ['single+standby', 'sync', 'raft'] as const) history(layout, 'filled', steps)
@@ -518,7 +518,7 @@ describe("doctor's advice restarts a broker name of which only empty standbys ar
   )
 })
 
-describe('a master rewinds consumers that have read messages which only its standby knew of', () => {
+describe('a master rewinds consumers that have read messages that only its standby knew of', () => {
   history(
     'async+standby',
     'alone',
@@ -527,7 +527,7 @@ describe('a master rewinds consumers that have read messages which only its stan
   )
 })
 
-describe('a Raft member serves a topic again whose deletion it has given up with an accepted loss', () => {
+describe("a Raft member serves a topic again after an accepted loss has undone the topic's deletion", () => {
   history(
     'witness',
     'filled',

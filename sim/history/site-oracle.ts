@@ -10,7 +10,7 @@ import type { Server } from './server.ts'
 export const FOREIGN_MESSAGE = 'm0'
 /** A standby needs this long to notice a silent link, and to ask its primary again. */
 const NOTICE_MS = 6000
-/** A Raft member that finds damage soon after its start tries to repair it for this long before it serves. */
+/** A Raft member that finds damage soon after its start spends up to this long on the repair before it serves clients. */
 const DAMAGED_LEADER_MS = 30_000
 
 interface History {
@@ -78,7 +78,8 @@ function flawOf({ oracle, scene }: History, standby: Server): string | null {
         ? Number.NEGATIVE_INFINITY
         : services!.offsets.queryOffset(`restarted-${topic}`, topic, 0),
     )
-    // A standby cannot tell two deletions apart if no record lies between them, and keeps the offsets of the empty topic.
+    // A standby cannot distinguish two deletions of a topic if no record lies between them. It then keeps the consumer
+    // offset 0 of the empty topic, while the master has no offset.
     if (mine === 0 && theirs === -1) return false
     return scene.ledger.has('failover', 'kill') ? mine! < theirs! : mine !== theirs
   }
@@ -132,7 +133,8 @@ export async function checkSwitch(
     }
     return
   }
-  // The switch checks again, while a status may be one poll old.
+  // A ready status may be one poll old. The switch checks again, and may refuse a standby that lacks files that have just
+  // returned at the primary.
   if (isCertain && !wasIncomplete)
     oracle.violate({ rule: 'truth', text: 'a ready site was not switched to' }, site)
   const isDamaged = scene.at(otherThan(site)).some((one) => one.services?.store.lacksRecords)

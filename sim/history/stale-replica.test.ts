@@ -9,7 +9,7 @@ describe('a consumer that has read a deleted topic at a stale Raft member is rew
   history('raft', 'filled', ['cut the links of a1', ...RECREATION, 'stop a0', 'stop a2', 'consume'])
 })
 
-describe('it is also rewound if the master restarts again before the consumer returns', () => {
+describe('a consumer that has read a deleted topic is rewound even if the master restarts before the consumer returns', () => {
   const steps = [...RECREATION, 'stop a0', 'start a1', 'consume', 'start a0']
   history('witness', 'degraded', [...steps, 'restart all'])
   history('async', 'degraded', [...steps, 'promote a1'])

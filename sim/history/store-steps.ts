@@ -145,7 +145,7 @@ const VOLUME_CHANGES: readonly Change[] = [
     text: 'roll % back to its snapshot',
     kind: 'restore',
     circumstances: ['rollback'],
-    // The restored disk would have free space again.
+    // This step is not possible while the history keeps the disk full, because the restored disk would have free space.
     isPossible: (server, { scene }) =>
       hasSnapshot(server) && scene.hindrances.get(server.name)?.cause !== 'disk',
     apply(server) {
