@@ -13,7 +13,7 @@ async function send(nameservers: string, topic: string): Promise<number> {
   return (await producer.send({ topic, body: 'order' })).queueOffset
 }
 
-test('a pair whose logs were deleted starts again', async (t) => {
+test('a master and its slave start again after both of their logs were deleted', async (t) => {
   ownContexts(t)
   const { dir, run } = clusterFolder(t)
   const topology = ['--mode', 'sync-replica', '--masters', '1', '--base-port', await basePort()]
@@ -22,7 +22,7 @@ test('a pair whose logs were deleted starts again', async (t) => {
     await using admin = await connectAdmin({ nameservers })
     for (const topic of ['orders', 'drafts']) await admin.topics.create(topic, { queues: 1 })
     for (const topic of ['orders', 'drafts']) await send(nameservers, topic)
-    // A master reads the record of this deletion before it serves.
+    // A starting master must read the log record of this deletion before it serves clients.
     await admin.topics.delete('drafts')
   }
   await run('stop')

@@ -30,7 +30,7 @@ async function up(t: TestContext, file: string): Promise<string> {
     `${shellWord(await condaProgram('docker-compose'))} -f ${shellWord(file)}`,
   ].join(' ')
   const down = `${compose} down --volumes --timeout 0`
-  // The folder is kept after a failure, but the containers and their logs are not.
+  // Save the containers' logs in the test's folder, which is kept after a failure. The containers are removed.
   t.after(() => host.run(`${compose} logs --timestamps >> containers.log 2>&1 || true; ${down}`))
   await host.run(`${down}; ${compose} up --detach --no-build`)
   return compose
@@ -96,7 +96,8 @@ test('raft.yaml refuses strangers, and serves the host and other containers when
   const first = Number(await host.run(leader))
   await host.run(`docker stop --time 0 apogee-raft-broker-${first - 1}-1`)
   await host.until(`${leader} | grep -v ${first}`)
-  // When HAProxy drops the member, it closes the connections that it is still opening to it, and pull() does not retry.
+  // Wait until HAProxy has marked the stopped member as down. At that moment HAProxy closes the connections that it is
+  // still opening to the member, and pull() does not retry.
   for (const server of [`remoting/n${first - 1}`, `grpc/n${first - 1}`])
     await host.until(
       `docker logs apogee-raft-broker-a-1 2>&1 | grep -E '${server} is (UP|DOWN)' | tail -1 | grep DOWN`,

@@ -102,7 +102,8 @@ export class Sweep {
     const { members, site } = this
     await this.reset()
     const trial = new Trial(site, structuredClone(this.ledger))
-    // A Raft leader that stops with its followers can write records that are never committed, and a new leader drops them.
+    // Only the records that every broker has count as intact. A Raft leader that is stopped together with its followers can
+    // write records that are never committed, and a new leader drops them.
     const counts = trial.session.brokers.map(({ files }) => storedRecords(files).length)
     const intact = storedRecords(members[0]!.files).slice(0, Math.min(...counts))
     const victim = members.at(batch[0]?.hitsWitness === true ? -1 : 0)!

@@ -468,7 +468,10 @@ async function siteBackup(): Promise<void> {
   await save('site-backup', manifest)
 }
 
-/** Writes a store on exFAT, on which `Orders` has the usual place of `orders`. Needs root. */
+/**
+ * Writes a store on exFAT, which ignores case. The topic `Orders` is created first, so it takes the consume queue folder
+ * that `orders` would usually have. Needs root.
+ */
 async function variants(): Promise<void> {
   const volume = await LoopVolume.create('exfat', 256)
   const shop = await startBroker('variants', {}, volume.path)

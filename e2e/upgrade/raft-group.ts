@@ -35,7 +35,7 @@ export async function loseMajority(group: Cluster): Promise<void> {
   await group.waitUntilInSync()
 }
 
-/** Restarts all members at once, so that the group records a start. */
+/** Restarts all members at once, so that the next leader records in the log that the whole group has restarted. */
 export async function restartMembers(group: Cluster): Promise<void> {
   for (const node of group.nodes) await node.stop()
   await Promise.all(group.nodes.map((node) => node.start()))

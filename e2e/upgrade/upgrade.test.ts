@@ -334,7 +334,7 @@ for (const commit of writersOf('backup')) {
 }
 
 for (const commit of writersOf('site-backup')) {
-  test(`a backup of a primary by ${commit} names its standby`, { timeout }, async (t) => {
+  test(`a backup by ${commit} records that a standby existed`, { timeout }, async (t) => {
     t.after(endAllProcesses)
     const [dir, manifest] = await unpackFixture(commit, 'site-backup')
     const restore = new RunningProcess({
