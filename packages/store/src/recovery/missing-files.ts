@@ -16,7 +16,7 @@ export interface LossDeps {
   formerStart?: (logStart: number) => number
   /** Persists the log offset below which files were reported as missing, so that later starts repeat the report. */
   absence?: { below(): number | undefined; record(logStart: number): void }
-  /** Whether a replica may still provide the lost range at this offset. */
+  /** Whether to keep requesting the lost range at this offset, because a replica may provide it later. */
   mayReturn?: (offset: number) => boolean
   /** Whether readers may have skipped a part of [from, to) before this start. */
   wasSkipped?: (from: number, to: number) => boolean

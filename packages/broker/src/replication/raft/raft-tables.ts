@@ -365,7 +365,7 @@ export class RaftTables {
     if (this.isLeading) this.snapshots!.renewBelow(offset)
   }
 
-  /** On the master: begins a snapshot at once. Only snapshots replicate a new log break. */
+  /** On the master: begins a snapshot at once. Only a snapshot replicates a log break that is added during a term. */
   restartSnapshot(): void {
     this.snapshots!.invalidate()
     this.appendProgress()
