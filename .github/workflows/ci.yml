@@ -51,7 +51,7 @@ jobs:
     name: ${{ matrix.section }}${{ matrix.run && format(' ({0})', matrix.run) }}
     needs: list
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ contains(fromJSON('["histories", "simulator"]'), matrix.section) && 185 || 50 }}
+    timeout-minutes: ${{ contains(fromJSON('["histories", "simulator"]'), matrix.section) && 185 || 65 }}
     strategy:
       fail-fast: false
       matrix:

@@ -16,8 +16,9 @@ export interface Section {
   readonly startsServers: boolean
 }
 
-const LIMIT_MINUTES = 45
-const BACKGROUND_LIMIT_MINUTES = 180
+const LIMIT_MINUTES = 60
+/** On two cores, the other sections leave almost no CPU time for over two hours, and the limit includes that wait. */
+const BACKGROUND_LIMIT_MINUTES = 360
 
 export function sectionsOf(run: Run, exploreMinutes: number): Section[] {
   const sections = SUITES.filter((suite) => filesOf(suite, run).length > 0).map((suite) => {
