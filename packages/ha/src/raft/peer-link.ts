@@ -210,7 +210,7 @@ export class PeerLink {
 
   /**
    * Returns a key for the pair of this node's log and the other node's log. The key changes when either log is replaced
-   * or a node changes its role, but not when the log of an established group grows within its term.
+   * or this node changes its role, but not when the log of an established group grows within its term.
    */
   private pairKey({ log }: NodeGreeting): string {
     return JSON.stringify([this.host.logVersion, log?.kept, log?.terms.at(-1)])
