@@ -69,8 +69,9 @@ export class ReplicaState {
   }
 
   /**
-   * On a master: compares `offset` with the end of each slave's log when that slave first followed this process. `beyond`:
-   * all logs ended after `offset`. `behind`: at least one did not. `unknown`: a slave has not followed this process yet.
+   * On a master: compares `offset` with the end of each slave's log when that slave first followed this process, and with
+   * the offset recorded for each absent slave. `beyond`: all are after `offset`. `behind`: at least one is not. `unknown`:
+   * a slave has not followed this process yet.
    */
   standingAt(offset: number): 'beyond' | 'behind' | 'unknown' {
     const ends = [...this.firstEnds.values(), ...this.absent.values()]
