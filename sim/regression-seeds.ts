@@ -27,7 +27,7 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   'combinations:pairs': [],
   'combinations:retries': [931418941],
   aged: [32, 171],
-  damage: [30, 59, 69, 113, 849511293, 852243141, 857371813, 974664581, 171048921],
+  damage: [30, 37, 59, 69, 113, 849511293, 852243141, 857371813, 974664581, 171048921],
   'damage:rebuild': [10, 89],
   raft: [46298, 63628],
   'raft:witness': [807, 5638, 20909, 171060103],

@@ -34,7 +34,11 @@ import { PositionGuard } from './position/position-guard.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
 import type { LogUsers } from './replication/log-users.ts'
 import type { MasterServices } from './replication/master-services.ts'
-import { afterQueueRebuilds, unlessRepairStalls } from './replication/repair-before-serving.ts'
+import {
+  afterQueueRebuilds,
+  unlessRepairStalls,
+  untilRepairIsAwaited,
+} from './replication/repair-before-serving.ts'
 import type { Shortening } from './replication/shortening/plan-shortening.ts'
 import { pruneDivergedTails } from './replication/shortening/saved-parts.ts'
 import type { SlaveService } from './replication/slave/slave-service.ts'
@@ -144,6 +148,9 @@ async function servicesOf(
   forgetCountersOnDeletion(base, transactions.counters)
   const changes = await groupChangeServices(base, pop, deps)
   const replication = replicationServices(base, opened, tailRecovery, deps)
+  // A replica reads its fences only now that the store can ask other brokers for a copy of a damaged one.
+  if (!startsAsMaster(base))
+    await untilRepairIsAwaited(changes.fenceLog.catchUp(), { clock, store })
   base.users.raft = replication.ha.raft
   const queueStarter = { start: () => advanceToProgress(base, log), stop: () => {} }
   const retention = withRetention(
@@ -225,7 +232,11 @@ function transactionService(
   return new TransactionalMessageService(config, deps)
 }
 
-/** Reads the fences, which every service needs before it delivers a retry. */
+function startsAsMaster({ config: { values } }: BaseServices): boolean {
+  return values.brokerRole !== 'SLAVE' && !values.enableDLegerCommitLog
+}
+
+/** On a master, also reads the fences, which every service needs before it delivers a retry. */
 async function groupChangeServices(
   base: BaseServices,
   pop: PopService,
@@ -233,6 +244,8 @@ async function groupChangeServices(
 ): Promise<Pick<BrokerServices, 'fenceLog' | 'groupChanges'>> {
   const host = base.advertised.bornHost
   const fenceLog = new FenceLog({ ...base, clock: env.clock, log, host })
+  const groupChanges = new GroupChanges({ ...base, clock: env.clock, log, fenceLog, pop })
+  if (!startsAsMaster(base)) return { fenceLog, groupChanges }
   const { store } = base
   // If recovery could not rebuild a consume queue entry, reading that entry waits until the log is repaired.
   const isHeld = (): boolean =>
@@ -243,10 +256,7 @@ async function groupChangeServices(
     fenceLog.close()
     throw error
   }
-  const groupChanges = new GroupChanges({ ...base, clock: env.clock, log, fenceLog, pop })
-  const { brokerRole, enableDLegerCommitLog } = base.config.values
-  if (brokerRole !== 'SLAVE' && !enableDLegerCommitLog)
-    await afterQueueRebuilds(() => groupChanges.repeatTopicDeletions(), { clock: env.clock, store })
+  await afterQueueRebuilds(() => groupChanges.repeatTopicDeletions(), { clock: env.clock, store })
   return { fenceLog, groupChanges }
 }
 

@@ -67,6 +67,20 @@ export async function unlessRepairStalls<T>(
 }
 
 /**
+ * Resolves when `read` has finished, or when it may be waiting for a copy of a damaged record. A replica obtains copies
+ * only after it has started, so such a read continues in the background. `read` must not reject.
+ */
+export async function untilRepairIsAwaited(
+  read: Promise<void>,
+  { clock, store }: Pick<RepairBeforeServingDeps, 'clock' | 'store'>,
+): Promise<void> {
+  const finished = read.then(() => true)
+  while (!(await within(clock, POLL_MS, finished, false))) {
+    if (store.awaitsCopy || store.replication.awaitsRepair?.(0, store.maxPhysicalOffset)) return
+  }
+}
+
+/**
  * Runs a startup step, and retries it as long as it fails because a consume queue is being rebuilt. Rejects with
  * STORE_REPAIR_PENDING after READ_WAIT_MS without any repair.
  */
