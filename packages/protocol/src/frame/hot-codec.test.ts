@@ -9,6 +9,7 @@ import {
   SendMessageResponseHeader,
 } from '../header/send.ts'
 import { decodeHeader, type ExtFields, encodeHeader, type HeaderTable } from '../header/table.ts'
+import { PullSysFlag } from '../message/sys-flag.ts'
 import { frameOf, openFrame } from './frame.fixture.ts'
 import type { Frame } from './frame.ts'
 import { PullReply, pullReplySizeMax, writePullReplyHead } from './pull-reply.ts'
@@ -128,6 +129,14 @@ test('the straight-line pull decoder agrees with the table', () => {
   )
 })
 
+/** The decoders also require a send's `sysFlag`, which only a reply may omit, and the offset of a pull that commits. */
+function lacksRequired(table: HeaderTable, fields: ExtFields): boolean {
+  if (table === SendMessageRequestHeader) return !fields.get('sysFlag')
+  if (table === SendMessageRequestHeaderV2) return !fields.get('f')
+  const commits = (Number(fields.get('sysFlag')) & PullSysFlag.COMMIT_OFFSET) !== 0
+  return commits && !fields.get('commitOffset')
+}
+
 test('with any fields the straight-line decoders refuse what the tables refuse', () => {
   const value = fc.oneof(fc.constantFrom('1', '-5', '', 'x', '4294967296', 'true', '1e5'), text)
   const check = (
@@ -146,8 +155,9 @@ test('with any fields the straight-line decoders refuse what the tables refuse',
       if (text != null && !known.includes(name)) fields.set(name, text)
     }
     const frame = openFrame(frameOf({ serializeType: type, fields }))
-    const byTable = decodeHeader(table, frame.fields() as ExtFields)
-    equal(isMalformed(hot(frame)), isMalformed(byTable))
+    const received = frame.fields() as ExtFields
+    const isRefused = isMalformed(decodeHeader(table, received)) || lacksRequired(table, received)
+    equal(isMalformed(hot(frame)), isRefused)
   }
   const given = fc.array(fc.option(value), { minLength: 1, maxLength: 14 })
   fc.assert(
@@ -157,7 +167,13 @@ test('with any fields the straight-line decoders refuse what the tables refuse',
       check(SendMessageRequestHeaderV2, send, values, type)
       check(PullMessageRequestHeader, (f) => decodePull(f, new PullFields()), values, type)
     }),
-    { numRuns: 500 },
+    {
+      numRuns: 500,
+      examples: [
+        [['1', '1', null], 0],
+        [['1', '1', '1', '1', '1', '1', null], 0],
+      ],
+    },
   )
 })
 
