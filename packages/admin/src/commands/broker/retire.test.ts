@@ -97,6 +97,7 @@ test('a master that does not return from a full restart is a problem until its l
   await world.startNameServer()
   await world.startBroker(2)
   match(await doctor(world), /problem broker-1 is missing.*`apogee broker retire broker-1`/)
+  match(await doctor(world), /a Raft group needs a quorum of its members to register/)
   await rejects(world.run('broker retire', ONE), /--accept-loss/)
   const lost = { ...ONE, acceptsLoss: true }
   match((await world.loss('broker retire', lost))!, /abandon its backlog \(size unknown\)/)

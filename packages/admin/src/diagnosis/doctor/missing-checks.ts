@@ -20,7 +20,7 @@ export function checkAbsent(views: readonly ClusterInfo[]): Check[] {
         'has no running standby, so it cannot be switched',
         'start it; if it is running, its log shows why it is not registered',
       )
-    const hint = `start it, or run \`apogee broker retire ${shellWord(name)}\` if it will not return; if it is running, its log shows why it is not registered`
+    const hint = `start it, or run \`apogee broker retire ${shellWord(name)}\` if it will not return; a Raft group needs a quorum of its members to register; if it is running, its log shows why it is not registered`
     return problem('master', name, 'is missing, and its messages are unavailable', hint)
   })
 }
