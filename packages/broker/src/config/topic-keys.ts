@@ -5,7 +5,7 @@ export const topicKeys = {
     default: 6,
     max: 7,
     reloadable: true,
-    help: "Client permissions on the broker's queues: 2 is write, 4 is read, 6 is both.",
+    help: "Client permissions on the broker's queues: 2 is write, 4 is read, 6 is both. As with Apache RocketMQ, producers of unordered topics can still send until they refresh their routes.",
   },
   autoCreateTopicEnable: {
     type: 'bool',

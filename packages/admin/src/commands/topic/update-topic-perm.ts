@@ -27,7 +27,7 @@ export const updateTopicPerm: AdminCommand = command<Options>({
     {
       flags: '-p, --perm <bits>',
       key: 'perm',
-      help: '2 to write, 4 to read, 6 for both',
+      help: '2 to write, 4 to read, 6 for both; producers stop at their next route refresh',
       type: 'int',
       required: true,
     },
