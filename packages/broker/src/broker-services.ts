@@ -36,6 +36,7 @@ import type { LogUsers } from './replication/log-users.ts'
 import type { MasterServices } from './replication/master-services.ts'
 import {
   afterQueueRebuilds,
+  logAwaitsRepair,
   unlessRepairStalls,
   untilRepairIsAwaited,
 } from './replication/repair-before-serving.ts'
@@ -48,6 +49,7 @@ import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { RecentSends } from './send/dedup/recent-sends.ts'
 import { sendObstacle } from './send/send-obstacle.ts'
 import { recordApacheDeletions } from './start/apache-deletions.ts'
+import { configuredRoleOf } from './start/start-roles.ts'
 import { TopicSpreader } from './topic/topic-spreader.ts'
 import { TransactionalMessageService } from './transaction/transactional-message-service.ts'
 
@@ -232,8 +234,9 @@ function transactionService(
   return new TransactionalMessageService(config, deps)
 }
 
-function startsAsMaster({ config: { values } }: BaseServices): boolean {
-  return values.brokerRole !== 'SLAVE' && !values.enableDLegerCommitLog
+function startsAsMaster({ config }: BaseServices): boolean {
+  const { isRaft, isSlave } = configuredRoleOf(config.values)
+  return !isRaft && !isSlave
 }
 
 /** On a master, also reads the fences, which every service needs before it delivers a retry. */
@@ -247,9 +250,7 @@ async function groupChangeServices(
   const groupChanges = new GroupChanges({ ...base, clock: env.clock, log, fenceLog, pop })
   if (!startsAsMaster(base)) return { fenceLog, groupChanges }
   const { store } = base
-  // If recovery could not rebuild a consume queue entry, reading that entry waits until the log is repaired.
-  const isHeld = (): boolean =>
-    store.replication.awaitsRepair?.(0, store.maxPhysicalOffset) === true
+  const isHeld = (): boolean => logAwaitsRepair(store)
   try {
     await unlessRepairStalls(fenceLog.catchUp(), { clock: env.clock, store }, isHeld)
   } catch (error) {

@@ -76,8 +76,13 @@ export async function untilRepairIsAwaited(
 ): Promise<void> {
   const finished = read.then(() => true)
   while (!(await within(clock, POLL_MS, finished, false))) {
-    if (store.awaitsCopy || store.replication.awaitsRepair?.(0, store.maxPhysicalOffset)) return
+    if (store.awaitsCopy || logAwaitsRepair(store)) return
   }
+}
+
+/** If recovery could not rebuild a consume queue entry, reading that entry waits while this returns true. */
+export function logAwaitsRepair(store: MessageStore): boolean {
+  return store.replication.awaitsRepair?.(0, store.maxPhysicalOffset) === true
 }
 
 /**
