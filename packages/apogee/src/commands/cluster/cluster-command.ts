@@ -118,12 +118,12 @@ function addShape(start: Command): void {
     )
     .option(
       '--masters <number>',
-      `number of masters or Raft groups in a new cluster; "${EACH_CORE}" means one per core (default: 1 or 2, depending on the mode)`,
+      `number of masters or Raft groups in a new cluster; "${EACH_CORE}" means one per core (default: 1 for single and raft, otherwise 2)`,
       masterCount,
     )
     .option(
       '--slaves <number>',
-      'slaves per master, or followers per Raft group (default: 0 to 2, depending on the mode)',
+      'slaves per master, or followers per Raft group (default: 1 for async-replica and sync-replica, 2 for raft, otherwise 0)',
       count(0, SLAVES_MAX),
     )
     .option('--witness', 'add a witness to each Raft group; --slaves then defaults to 1')
