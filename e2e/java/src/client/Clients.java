@@ -5,6 +5,8 @@ import java.util.Map;
 import org.apache.rocketmq.acl.common.AclClientRPCHook;
 import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.ClientConfig;
+import org.apache.rocketmq.client.exception.MQClientException;
+import org.apache.rocketmq.client.impl.MQClientManager;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.remoting.RPCHook;
 
@@ -62,8 +64,26 @@ final class Clients {
             producer.setSendMsgTimeout(options.number("requestTimeoutMs", 10_000));
         }
         producer.start();
+        awaitHandshake(producer, options);
         PRODUCERS.put(key, producer);
         return producer;
+    }
+
+    /**
+     * Waits until a producer with TLS has its first response from the NameServer. A started producer looks up a route in
+     * the background, under a lock. If the handshake is slow, a send stops waiting for that lock after a fixed 6 s, and
+     * fails with "No route info of this topic".
+     */
+    static void awaitHandshake(DefaultMQProducer producer, Options options) throws Exception {
+        if (!options.flag("tls") || options.flag("defaults")) {
+            return;
+        }
+        try {
+            MQClientManager.getInstance().getOrCreateMQClientInstance(producer).getMQClientAPIImpl()
+                .getTopicRouteInfoFromNameServer(producer.getCreateTopicKey(), producer.getMqClientApiTimeout());
+        } catch (MQClientException errorResponse) {
+            // An error response also shows that the handshake is complete.
+        }
     }
 
     static synchronized Map<String, Object> shutdown() {

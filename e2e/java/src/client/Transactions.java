@@ -129,6 +129,7 @@ final class Transactions {
         producer.setSendMsgTimeout(options.number("requestTimeoutMs", 10_000));
         producer.setTransactionListener(running);
         producer.start();
+        Clients.awaitHandshake(producer, options);
         RUNNING.put(group, running);
         return running;
     }
