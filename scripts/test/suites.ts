@@ -17,7 +17,7 @@ export interface Suite {
   /** A script, relative to this file, that builds the clients, so that the builds do not compete with tests. */
   readonly build?: string
   readonly needsRoot?: boolean
-  /** Whether the suite's containers claim so much CPU time that they would starve the servers of another one. */
+  /** Whether the suite runs alone, because it starves other suites of CPU time, or times out beside them. */
   readonly isExclusive?: boolean
   /** The part of a `long` or `e2e` suite that the gate runs. It can be a pattern. */
   readonly gateFile?: string
@@ -95,6 +95,8 @@ export const SUITES: readonly Suite[] = [
   e2e('containers', {
     concurrency: 1,
     needsRoot: true,
+    // Its Java clients keep their default timeout of 3 s.
+    isExclusive: true,
     tools: [
       ...PODMAN,
       'iptables',
