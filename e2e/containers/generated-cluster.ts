@@ -151,6 +151,14 @@ export class Machines {
     return holds.indexOf(true)
   }
 
+  /** Returns the Raft role changes that the running machines have logged since a wall-clock time, oldest first. */
+  async roleChanges(sinceMs: number): Promise<string[]> {
+    const since = `@${Math.floor(sinceMs / 1000)}`
+    const list = `journalctl --output short-iso-precise --since ${since} | grep raft_role`
+    const results = await Promise.all(this.all.map((machine) => machine.tryRun(list)))
+    return results.flatMap(({ stdout }) => stdout.split('\n').filter(Boolean)).toSorted()
+  }
+
   async remove(): Promise<void> {
     await removeContainers(...this.network.places.map(({ name }) => name))
     await this.network.dispose()

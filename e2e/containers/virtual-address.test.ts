@@ -74,7 +74,10 @@ for (const { begin, end, java5, name, rounds = 1 } of FAULTS) {
       await Promise.all(users.map((user) => user.catchUp()))
       for (const user of users) {
         const limits = user.name.startsWith('java5') ? java5Limits : RESUMES
-        results.push([user.name, limits, await user.outageSoFar(sinceMs)])
+        const outage = await user.outageSoFar(sinceMs)
+        results.push([user.name, limits, outage])
+        if (outage.sendGapMs <= limits.sendGapMs) continue
+        for (const line of await machines.roleChanges(sinceMs)) t.diagnostic(line)
       }
     }
     for (let round = 0; round < rounds * SCALE; round++) {
