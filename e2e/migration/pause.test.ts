@@ -69,6 +69,10 @@ const PATHS: readonly Path[] = [
   },
 ]
 
+/**
+ * Returns the part of the pause that follows Apache's shutdown. The shutdown itself varies by up to 6 s at any store size,
+ * because Apache waits for two threads that each poll every 3 s.
+ */
 async function measure(t: TestContext, path: Path, gigabytes: number): Promise<number> {
   const confs = (await path.confs()).map((conf) => ({ ...APACHE_DEFAULTS, ...conf }))
   const site = await Site.create(path.version, confs)
@@ -100,7 +104,7 @@ async function measure(t: TestContext, path: Path, gigabytes: number): Promise<n
     ok(after.min === before.min && after.max > before.max, 'the log continues')
     await site.replicated()
     assertBound(pauseMs - stopMs <= PAUSE_MAX_MS, `writes paused for ${seconds(pauseMs)}`)
-    return pauseMs
+    return pauseMs - stopMs
   } finally {
     await endAllProcesses()
     for (const { conf } of site.members)
@@ -115,6 +119,7 @@ for (const path of PATHS.filter(({ name, version }) => isSelected(`pause ${name}
     const pauses: number[] = []
     for (const size of sizes) pauses.push(await measure(t, path, size))
     const limitMs = GROWTH_MAX * pauses[0]!
-    assertBound(Math.max(...pauses) <= limitMs, `a pause exceeds ${seconds(limitMs)}`)
+    const message = `a pause after Apache's shutdown exceeds ${seconds(limitMs)}`
+    assertBound(Math.max(...pauses) <= limitMs, message)
   })
 }
