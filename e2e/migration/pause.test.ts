@@ -69,11 +69,13 @@ const PATHS: readonly Path[] = [
   },
 ]
 
-/**
- * Returns the part of the pause that follows Apache's shutdown. The shutdown itself varies by up to 6 s at any store size,
- * because Apache waits for two threads that each poll every 3 s.
- */
-async function measure(t: TestContext, path: Path, gigabytes: number): Promise<number> {
+interface Pause {
+  readonly pauseMs: number
+  /** The part of the pause that Apache's shutdown took. */
+  readonly stopMs: number
+}
+
+async function measure(t: TestContext, path: Path, gigabytes: number): Promise<Pause> {
   const confs = (await path.confs()).map((conf) => ({ ...APACHE_DEFAULTS, ...conf }))
   const site = await Site.create(path.version, confs)
   const apache = site.members.filter(({ conf }) => conf['brokerId'] !== SLAVE.brokerId)
@@ -104,7 +106,7 @@ async function measure(t: TestContext, path: Path, gigabytes: number): Promise<n
     ok(after.min === before.min && after.max > before.max, 'the log continues')
     await site.replicated()
     assertBound(pauseMs - stopMs <= PAUSE_MAX_MS, `writes paused for ${seconds(pauseMs)}`)
-    return pauseMs - stopMs
+    return { pauseMs, stopMs }
   } finally {
     await endAllProcesses()
     for (const { conf } of site.members)
@@ -116,10 +118,15 @@ for (const path of PATHS.filter(({ name, version }) => isSelected(`pause ${name}
   test(`the pause of ${path.name} ${path.version} does not grow with the store`, {
     timeout: 1_800_000,
   }, async (t) => {
-    const pauses: number[] = []
+    const pauses: Pause[] = []
     for (const size of sizes) pauses.push(await measure(t, path, size))
-    const limitMs = GROWTH_MAX * pauses[0]!
-    const message = `a pause after Apache's shutdown exceeds ${seconds(limitMs)}`
-    assertBound(Math.max(...pauses) <= limitMs, message)
+    const first = pauses[0]!
+    const limitMs = GROWTH_MAX * first.pauseMs
+    // Apache's shutdown varies by up to 6 s at any store size, because it waits for two threads that poll every 3 s.
+    // The comparison therefore uses the first shutdown's duration for every size.
+    const longestMs = Math.max(
+      ...pauses.map(({ pauseMs, stopMs }) => pauseMs - stopMs + first.stopMs),
+    )
+    assertBound(longestMs <= limitMs, `a pause exceeds ${seconds(limitMs)}`)
   })
 }
