@@ -4,6 +4,8 @@ import { mustRun } from '../../harness/processes.ts'
 
 const TIMEOUT_MS = 10_000
 const FIRST_HOST = 11
+/** By default, a bridge uses the MAC address of one of its ports, and changes it when that port is unplugged. */
+const BRIDGE_MAC = '02:00:00:00:00:01'
 const CABLE_TABLE = 'table ip cable {\nchain in {\ntype filter hook input priority 0;\n}\n}'
 
 /** The address of a program, and the words to put before its command. */
@@ -19,10 +21,13 @@ export class SwitchedNetwork {
   readonly places: readonly Place[]
   /** Name of the switch. The names of its ports begin with it. */
   readonly bridge: string
+  /** A bridge that is down, for unplugged ports. A port without a bridge would deliver its frames to this machine. */
+  private readonly downBridge: string
 
   private constructor(name: string, subnet: number, size: number) {
     this.hostAddress = `10.214.${subnet}.1`
     this.bridge = `aps${subnet}`
+    this.downBridge = `${this.bridge}down`
     this.places = Array.from({ length: size }, (_, index) => {
       const place = `${name}-${index}`
       const address = `10.214.${subnet}.${FIRST_HOST + index}`
@@ -35,7 +40,8 @@ export class SwitchedNetwork {
     const made = new SwitchedNetwork(name, subnet, size)
     await made.dispose()
     try {
-      await run('ip', 'link', 'add', made.bridge, 'type', 'bridge')
+      await run('ip', 'link', 'add', made.downBridge, 'type', 'bridge')
+      await run('ip', 'link', 'add', made.bridge, 'address', BRIDGE_MAC, 'type', 'bridge')
       await run('ip', 'addr', 'add', `${made.hostAddress}/24`, 'dev', made.bridge)
       await run('ip', 'link', 'set', made.bridge, 'up')
       for (const index of made.places.keys()) await made.connect(index)
@@ -69,7 +75,7 @@ export class SwitchedNetwork {
   /** Disconnects a place from the switch, or connects it again. */
   async setPlugged(place: Place, isPlugged: boolean): Promise<void> {
     const port = `${this.bridge}p${this.places.indexOf(place)}`
-    await run('ip', 'link', 'set', port, ...(isPlugged ? ['master', this.bridge] : ['nomaster']))
+    await run('ip', 'link', 'set', port, 'master', isPlugged ? this.bridge : this.downBridge)
   }
 
   /** Ends all cuts. */
