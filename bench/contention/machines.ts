@@ -56,12 +56,13 @@ export async function createMachines(
   teardown: Teardown,
 ): Promise<Machines> {
   teardown.defer(() => rmSync(folder, { recursive: true, force: true }))
-  const { bridge, hostAddress, places } = await SwitchedNetwork.create(
+  const { bridge, downBridge, hostAddress, places } = await SwitchedNetwork.create(
     'apogee-bench',
     SUBNET,
     count,
   )
   teardown.defer(() => system('ip', 'link', 'delete', bridge))
+  teardown.defer(() => system('ip', 'link', 'delete', downBridge))
   for (const [index, { name }] of places.entries()) {
     teardown.defer(() => system('ip', 'netns', 'delete', name))
     teardown.defer(() => system('ip', 'link', 'delete', `${bridge}p${index}`))

@@ -22,7 +22,7 @@ export class SwitchedNetwork {
   /** Name of the switch. The names of its ports begin with it. */
   readonly bridge: string
   /** A bridge that is down, for unplugged ports. A port without a bridge would deliver its frames to this machine. */
-  private readonly downBridge: string
+  readonly downBridge: string
 
   private constructor(name: string, subnet: number, size: number) {
     this.hostAddress = `10.214.${subnet}.1`
