@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { startDefaultClient } from '../cluster/client-drivers.ts'
 import { ClientUser } from '../cluster/client-user.ts'
-import { SwitchedNetwork } from '../faults/network/switched-network.ts'
+import { runAt, SwitchedNetwork } from '../faults/network/switched-network.ts'
 import { apogeeBin, rootFolder } from '../harness/builds.ts'
 import { mustRun, temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
@@ -127,15 +127,7 @@ export class Machines {
   async bringBack(index: number): Promise<void> {
     const place = this.network.places[index]!
     // The network namespace outlives the container, so remove the virtual address as a reboot would.
-    const [command, ...args] = [
-      ...place.command,
-      'ip',
-      'address',
-      'flush',
-      'to',
-      this.virtualAddress,
-    ]
-    await mustRun({ command: command!, args, timeoutMs: WAIT_MS })
+    await runAt(place, 'ip', 'address', 'flush', 'to', this.virtualAddress)
     await this.network.setPlugged(place, true)
     await this.all[index]!.powerOn()
   }

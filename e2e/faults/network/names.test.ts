@@ -8,11 +8,11 @@ import { after, before, type TestContext, test } from 'node:test'
 import { assertBound } from '@apogee/base/testing'
 import { sendOnce } from '../../cluster/one-send.ts'
 import { apogeeBin } from '../../harness/builds.ts'
-import { mustRun, RunningProcess, temporaryFolder } from '../../harness/processes.ts'
+import { RunningProcess, temporaryFolder } from '../../harness/processes.ts'
 import { createTopic, waitForRoute } from '../../harness/raw-client.ts'
 import { until } from '../../harness/until.ts'
 import type { Zone } from './mock-resolver.ts'
-import { type Place, SwitchedNetwork } from './switched-network.ts'
+import { type Place, runAt, SwitchedNetwork } from './switched-network.ts'
 
 const SUBNET = 91
 const LIMIT_MS = 60_000
@@ -94,8 +94,7 @@ test('a slave follows a master and a NameServer whose machine has vanished to th
   const first = startAt(old)
   broker(t, slave, 'slave', { brokerRole: 'SLAVE', brokerId: 1 })
   await until('the slave follows', LIMIT_MS, () => isReady(slave))
-  const [command, ...args] = [...old.command, 'ip', 'link', 'set', 'eth0', 'down']
-  await mustRun({ command: command!, args, timeoutMs: LIMIT_MS })
+  await runAt(old, 'ip', 'link', 'set', 'eth0', 'down')
   for (const running of first) running.kill()
   await Promise.all(first.map(({ exited }) => exited))
   startAt(fresh)

@@ -3,9 +3,8 @@ import { deepEqual } from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { test } from 'node:test'
-import { mustRun } from '../../harness/processes.ts'
 import { until } from '../../harness/until.ts'
-import { SwitchedNetwork } from './switched-network.ts'
+import { runAt, SwitchedNetwork } from './switched-network.ts'
 
 const SUBNET = 65
 const WAIT_MS = 10_000
@@ -20,10 +19,7 @@ test('an unplugged machine cannot reach the host', async (t) => {
   const destination = `/dev/udp/${network.hostAddress}/${socket.address().port}`
 
   for (const place of network.places) {
-    const send = async (text: string): Promise<void> => {
-      const [command, ...args] = [...place.command, 'bash', '-c', `printf ${text} >${destination}`]
-      await mustRun({ command: command!, args, timeoutMs: WAIT_MS })
-    }
+    const send = (text: string) => runAt(place, 'bash', '-c', `printf ${text} >${destination}`)
     // The first datagram resolves the host's MAC address, so that the second one is not queued until the machine returns.
     await send('before')
     await until('the first datagram arrives', WAIT_MS, () => received.includes('before'))

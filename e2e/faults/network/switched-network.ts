@@ -111,6 +111,11 @@ export class SwitchedNetwork {
   }
 }
 
+/** Runs a command in the network namespace of a place, and returns its output. */
+export function runAt(place: Place, ...words: readonly string[]): Promise<string> {
+  return run(...place.command, ...words)
+}
+
 function run(...[command, ...args]: readonly string[]): Promise<string> {
   return mustRun({ command: command!, args, timeoutMs: TIMEOUT_MS })
 }
